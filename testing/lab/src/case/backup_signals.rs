@@ -33,6 +33,8 @@ struct Tool {
     command: &'static str,
     /// The flags that hold the fake tool.
     flags: &'static str,
+    /// Whether the next backup must wait for a tool that is still running.
+    is_exclusive: bool,
 }
 
 const TOOLS: [Tool; 2] = [
@@ -42,12 +44,14 @@ const TOOLS: [Tool; 2] = [
         command: r#"*/ucp:*" backup"*"#,
         // The archive exceeds all buffers, so the tool would block if its output were no longer read.
         flags: "--sim-hold --sim-padding 12000000",
+        is_exclusive: true,
     },
     Tool {
         product: "MSR",
         host: "w1",
         command: r#"*/dtr:*" backup"*"#,
         flags: "--sim-hold",
+        is_exclusive: false,
     },
 ];
 
@@ -87,7 +91,7 @@ async fn interrupt_tool(test: &mut TestContext, config: &Config, tool: &Tool) ->
 
     host.remove_wrapper("docker").await?;
     let mut next = test.start(config, &["backup"])?;
-    if product == "MKE" {
+    if tool.is_exclusive {
         let is_waiting = wait_for(&host, "pgrep -f '^docker wait'");
         next.until(is_waiting).await?;
     }
@@ -97,18 +101,25 @@ async fn interrupt_tool(test: &mut TestContext, config: &Config, tool: &Tool) ->
 
 /// Resumes the held tool, which must succeed.
 async fn release(test: &mut TestContext, host: &Host, when: &str) -> Result<()> {
-    let since = host.sh("date +%s").await?;
+    // MSR's tool looks for the volume through MKE, so it is on the manager for both tools.
+    let manager = test.lab.host("m1")?.clone();
     let id = host.sh(TOOL).await?;
-    let (since, id) = (since.text(), id.text());
+    let id = id.text();
+    manager
+        .sh(&format!("docker volume create {RELEASE}"))
+        .await?;
     // The container removes itself, so only the events keep its status.
     let script = format!(
-        "docker volume create {RELEASE} >&2; docker wait {id} >&2; docker volume rm {RELEASE} >&2
-         docker events --since {since} --until 0s --filter container={id} --filter event=die \
+        "docker wait {id} >&2
+         docker events --since 10m --until $(($(date +%s) + 2)) --filter container={id} --filter event=die \
            --format '{{{{.Actor.Attributes.exitCode}}}}'"
     );
     let what = format!("the status of the backup tool on {} {when}", host.name);
     test.check_equal(&what, host.sh(&script).await?.text(), "0");
-    Ok(())
+    manager
+        .sh(&format!("docker volume rm {RELEASE}"))
+        .await
+        .map(drop)
 }
 
 async fn interrupt_swarm_backup(test: &mut TestContext, config: &Config) -> Result<()> {

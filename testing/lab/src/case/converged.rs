@@ -145,7 +145,7 @@ fn names(list: &str) -> BTreeSet<String> {
 }
 
 /// Checks that the MCR packages are installed, that the engine is enabled and active, and that MKE's proxy and agent run.
-async fn check_engine(test: &mut TestContext, host: &Host, version: &str) -> Result<()> {
+pub(super) async fn check_engine(test: &mut TestContext, host: &Host, version: &str) -> Result<()> {
     let script = r#"
         if command -v dpkg-query >/dev/null; then
             dpkg-query -W -f '${Package} ${db:Status-Abbrev}\n' docker-ee docker-ee-cli containerd.io

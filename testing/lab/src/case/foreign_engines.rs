@@ -8,7 +8,7 @@ use serde_json::json;
 use super::refusal::{Baseline, ExpectedRefusal, refused};
 use super::{TestContext, converged};
 use crate::lab::services::MKE_VERSIONS;
-use crate::lab::{Flavour, Host};
+use crate::lab::{Flavour, Host, cluster};
 use crate::recipe::packages::NEW_CHANNEL;
 
 /// Moves the engine from its packages to the directory `$1`, and runs it as the service `$2` with its data in `$3`.
@@ -92,7 +92,12 @@ async fn keep_snap(test: &mut TestContext, snap: &Host) -> Result<()> {
     let config = test.lab.config().with("/spec/mcr/prune", json!(true));
     let join = ["apply", "--skip-check", "foreign-engine"];
     test.expect(&config, &join, 0).await?;
-    converged::check(test, MKE_VERSIONS[0]).await?;
+    let manager = test.lab.host("m1")?;
+    cluster::wait_ready(manager, test.lab.hosts.len()).await?;
+    for name in ["w1", "w2", "w3"] {
+        let host = test.lab.host(name)?.clone();
+        converged::check_engine(test, &host, MKE_VERSIONS[0]).await?;
+    }
     snap.sh("docker volume create own").await?;
 
     test.expect(&config, &["plan"], 0).await?;
