@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use phase::plan::RecordedEdit;
+use phase::plan::{PlannedStep, RecordedEdit};
 use phase::{Effect, StepKind};
 
 use super::alike::{Alike, alike};
@@ -19,39 +19,31 @@ const MAX_ROWS: usize = 1000;
 /// Maximum number of changes that a summary names.
 const MAX_NAMED: usize = 3;
 
-/// Describes the completed changes of a run in one line, such as `MKE 3.8.8 → 3.8.17`.
+/// Describes the changes of a run in one line, such as `MKE 3.8.8 → 3.8.17`.
 pub(crate) fn summary(history: &History) -> String {
     if let Some(command) = &history.direct_command {
         return command.clone();
     }
-    let mut done = groups(history);
-    done.retain(|group| history.writer(group.members[0]).ok == Some(true));
+    let (done, attempted): (Vec<_>, Vec<_>) = groups(history)
+        .into_iter()
+        .partition(|group| is_done(history, group));
     let mut parts = highlights(history);
     // The details of an install would only hide it.
     if !history.has_done(Effect::InstallsMke) {
-        let steps = || {
-            done.iter()
-                .flat_map(|group| &group.members)
-                .map(|work| &work.step)
-        };
-        let joined = steps().filter(|step| step.has(Effect::Joins));
+        let joined = steps(&done).filter(|step| step.has(Effect::Joins));
         if let hosts @ 1.. = BTreeSet::from_iter(joined.map(|step| &step.host)).len() {
             parts.push(format!("{} joined", count(hosts, "host")));
         }
-        let commands = steps().filter(|step| step.has(Effect::RunsCommand));
-        parts.extend(commands.map(|step| step.what.clone()));
-        let values = steps().flat_map(|step| &step.values);
-        parts.extend(
-            values
-                .filter(|edit| !is_hook(edit))
-                .map(RecordedEdit::to_string),
-        );
+        parts.extend(commands_and_values(&done));
     }
     if parts.is_empty() {
         parts.extend(done.into_iter().map(|group| group.what));
     }
     let mut seen = BTreeSet::new();
     parts.retain(|part| seen.insert(part.clone()));
+    // A step also fails if its change has taken effect, and has then broken a workload.
+    let attempted = commands_and_values(&attempted).filter(|part| seen.insert(part.clone()));
+    parts.extend(attempted.map(|part| format!("{part} (attempted)")));
     match parts.len() {
         0 if history.changes().next().is_none() => "no changes".to_owned(),
         0 => "no change was completed".to_owned(),
@@ -95,6 +87,9 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         page.tags("</tr>\n");
     }
     page.tags("</tbody></table>\n");
+    if !groups.iter().all(|group| is_done(history, group)) {
+        page.element("p", "A failed or unfinished change may still be in effect, unless the run says that it was reverted.");
+    }
     if let more @ 1.. = groups.len().saturating_sub(MAX_ROWS) {
         page.element("p", &format!("The log of the run has {more} more."));
     }
@@ -136,6 +131,24 @@ fn groups(history: &History) -> Vec<Alike<'_, Work>> {
             (&step.values, history.writer(work).ok),
         )
     })
+}
+
+fn is_done(history: &History, group: &Alike<'_, Work>) -> bool {
+    history.writer(group.members[0]).ok == Some(true)
+}
+
+fn steps<'a>(groups: &'a [Alike<'a, Work>]) -> impl Iterator<Item = &'a PlannedStep> {
+    let members = groups.iter().flat_map(|group| &group.members);
+    members.map(|work| &work.step)
+}
+
+fn commands_and_values<'a>(groups: &'a [Alike<'a, Work>]) -> impl Iterator<Item = String> {
+    let commands = steps(groups).filter(|step| step.has(Effect::RunsCommand));
+    let edits = steps(groups).flat_map(|step| &step.values);
+    let values = edits
+        .filter(|edit| !is_hook(edit))
+        .map(RecordedEdit::to_string);
+    commands.map(|step| step.what.clone()).chain(values)
 }
 
 fn is_hook(edit: &RecordedEdit) -> bool {

@@ -72,7 +72,8 @@ async fn hosts_whose_turn_never_came_are_not_changed() {
     let report = site.expect_after(runs, "report --out -", 0).await;
 
     assert_eq!(run["hosts"], json!(["m1"]));
-    assert_eq!(run["summary"], "no change was completed");
+    assert_eq!(run["summary"], "bip: 172.26.0.0/16 (attempted)");
+    assert_has(&report.stdout, "may still be in effect");
     let changes = changes(&report.stdout);
     assert!(
         !changes.contains("w1") && !changes.contains("done"),
