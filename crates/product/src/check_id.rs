@@ -153,7 +153,7 @@ checks! {
     KubeletReady "kubelet-ready" Skippable Run "a node does not become ready in Kubernetes after its maintenance"
 
     // Workloads.
-    WorkloadDown "workload-down" Skippable Run "a workload has not returned after the downtime of its host"
+    WorkloadDown "workload-down" Skippable Run "a workload has not returned after maintenance of its host"
     WillNotReturn "will-not-return" Required Run "the run stops replicas that will not be replaced"
     MayNotReturn "may-not-return" Required Run "the restart policy of a service may keep its tasks from being replaced"
     PausedUpdate "paused-update" Required Run "tasks would be replaced with the specification of a failed update"

@@ -7,7 +7,7 @@ use crate::run::{Hosts, Run};
 use crate::swarm::unlisted_nodes::removal_of;
 
 /// The part of a message that names the time limit as the cause.
-pub(crate) const TOO_LATE: &str = "no answer within the time limit of `status`";
+pub(crate) const TOO_LATE: &str = "no answer within the `status` timeout";
 
 /// Returns the hint for a problem that the time limit of `status` may have caused.
 pub(crate) fn slow_hint(otherwise: &str) -> String {

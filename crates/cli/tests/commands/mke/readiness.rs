@@ -211,7 +211,7 @@ async fn status_names_its_own_timeout_as_a_cause() {
     let ran = site.expect("status", 1).await;
 
     assert!(started.elapsed() <= Duration::from_secs(15));
-    assert_has(&ran.stdout, "no answer within the time limit of `status`");
+    assert_has(&ran.stdout, "no answer within the `status` timeout");
     assert_has(&ran.stdout, "raise `--timeout`");
 }
 

@@ -185,7 +185,7 @@ async fn a_restore_that_stops_between_mke_and_msr_is_unfinished() {
     expect(&fleet, CONFIG, &keep, 0).await;
     let repeated = expect(&fleet, CONFIG, &restore, 0).await;
 
-    assert_has(&status.stdout, "the MSR restore");
+    assert_has(&status.stdout, "the restore of MSR");
     assert_has(&repeated.stderr, "Back up MSR: done");
     expect(&fleet, CONFIG, "apply", 0).await;
 }
@@ -233,7 +233,7 @@ async fn a_restored_msr_is_backed_up_before_it_is_replaced_again() {
     let repeated = site.expect(&backup.restore("--msr --dry-run"), 3).await;
     let apply = site.expect("apply", 0).await;
 
-    assert_has(&repeated.stdout, "back up the MSR metadata");
+    assert_has(&repeated.stdout, "back up the metadata of MSR");
     assert_has(&apply.stderr, "Join MSR replicas: done");
 }
 

@@ -319,7 +319,7 @@ async fn rejected_password_is_sent_to_only_one_replica() {
 
     let ran = status(&site, 1).await;
 
-    assert_has(&ran.stdout, "MSR refuses the login");
+    assert_has(&ran.stdout, "MSR refuses the MKE administrator's login");
     assert_eq!(sent(&site.fleet), (8, 0));
 }
 
@@ -340,7 +340,7 @@ async fn unfinished_restore_of_msr_does_not_hide_an_unhealthy_mke() {
 
     let ran = site.expect("status", 1).await;
 
-    assert_has(&ran.stdout, "the MSR restore");
+    assert_has(&ran.stdout, "the restore of MSR");
     assert_has(&ran.stdout, "MKE is not healthy");
 }
 

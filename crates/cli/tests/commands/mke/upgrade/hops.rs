@@ -135,7 +135,7 @@ async fn one_question_covers_all_hops_and_each_has_a_backup() {
     let backups = ran
         .stderr
         .lines()
-        .filter_map(|line| line.strip_prefix("The MKE backup "));
+        .filter_map(|line| line.strip_prefix("The backup of MKE "));
     let releases: Vec<&str> = backups.filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(releases, ["3.6.11", "3.7.25", "3.8.17", "3.8.17"]);
     fleet.forget_counts();
