@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::site::{PASSWORD, Site, assert_has};
 use crate::{bare, run_in};
 
-const RELEASES: [&str; 2] = ["0.4.0", "0.5.0"];
+const RELEASES: [&str; 3] = ["0.4.0", "0.5.0", "0.6.0"];
 const CONFIG: &str = include_str!("../data/released-state/launchpad.yaml");
 
 fn sample(release: &str, name: &str) -> PathBuf {
@@ -81,6 +81,26 @@ async fn stored_runs_are_reported() {
 
         assert_eq!(ran.status, 0, "{release}: {}", ran.stderr);
         assert_has(&ran.stdout, release);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_audit_trail_of_0_6_0_is_listed_and_reported() {
+    let listed = run_in(home_of("0.6.0"), &bare(), "", "runs --all --json").await;
+    let runs: Vec<Value> = serde_json::from_str(&listed.stdout).unwrap();
+
+    for (command, summary) in [
+        ("apply", "team: shop"),
+        ("exec", "test -e /tmp/note"),
+        ("upload", "/tmp/note"),
+    ] {
+        let run = runs.iter().find(|run| run["command"] == command).unwrap();
+        let line = format!("report {} --out -", run["id"].as_str().unwrap());
+        let report = run_in(home_of("0.6.0"), &bare(), "", &line).await;
+
+        assert_eq!(run["operator"], "user@machine");
+        assert_has(run["summary"].as_str().unwrap(), summary);
+        assert_has(&report.stdout, summary);
     }
 }
 

@@ -311,14 +311,22 @@ mod tests {
         "service/web":{"name":"web","kind":"replicated","ready":3,"replicas":["t1"],"baseline":
             {"looping":["2"],"may_finish":true,"must_last":true,"is_slow":true,"has_health_check":true}}}}"#;
 
+    /// The keys that release 0.6.0 has added, for workloads that depend on each other.
+    const DEPENDENCY_KEYS: &str = r#"{"kubernetes_name":"w1","is_partial":false,"is_unchanged":true,"workloads":{
+        "service/db":{"name":"db","kind":"replicated","ready":1,"replicas":["t1"],"is_last":true},
+        "service/web":{"name":"web","kind":"replicated","ready":2,"replicas":["t2"],
+            "excuse":{"downtime":"n1","down":["db"]}}},
+        "inconclusive":{"service/api":{"name":"api","kind":"replicated","ready":3,"replicas":["t3"],"relapse":
+            {"nodes":["n1"],"seconds":10,"attempts":["t4","t5"],"downtimes":["n1"],"unexplained":["t5"],"missed":["db"]}}}}"#;
+
     #[test]
     fn stored_records_open_whole() {
         let samples = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/../cli/tests/commands/data/released-state"
         );
-        let mut labels = vec![STORED.to_owned(), RARE_KEYS.to_owned()];
-        for release in ["0.4.0", "0.5.0"] {
+        let mut labels = Vec::from([STORED, RARE_KEYS, DEPENDENCY_KEYS].map(str::to_owned));
+        for release in ["0.4.0", "0.5.0", "0.6.0"] {
             labels.push(
                 std::fs::read_to_string(format!("{samples}/{release}/downtime.json")).unwrap(),
             );

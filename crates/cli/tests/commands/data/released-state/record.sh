@@ -1,5 +1,5 @@
 #!/bin/sh
-# Saves what a drill leaves behind: a kubeconfig without keys, and the directory of the cluster with one short run.
+# Saves the local state of a simulated cluster: a kubeconfig without keys, and the records of a few short runs.
 # Then breaks a service with a setting, and saves the facts of that plan, a downtime label and an ownership record.
 # $1 the absolute path of a released binary, $2 the name of the release. Needs jq.
 set -eu
@@ -28,9 +28,14 @@ on() {
 
 "$launchpad" client-config --merge
 sed 's/\(-data:\) .*/\1 cmVtb3ZlZA==/' ~/.kube/config >"$out/kubeconfig"
+echo text >note
+"$launchpad" upload --target w1 note /tmp/note </dev/null
+"$launchpad" exec --all test -e /tmp/note </dev/null || [ $? = 1 ]
+sed 's/^\( *\)name: w1$/&\n\1labels: {team: shop}/' launchpad.yaml >labelled.yaml
+"$launchpad" apply labelled.yaml </dev/null
 cp -R ~/.mirantis-launchpad/cluster "$out"
 rm -r "$out"/cluster/toy/bundle "$out"/cluster/toy/runs/*/launchpad.log
-sed -i 's/"operator":"[^"]*"/"operator":"user@machine"/' "$out"/cluster/toy/runs/*/events.jsonl
+sed -i -e 's/"operator":"[^"]*"/"operator":"user@machine"/' -e "s|$HOME|/home/user|g" "$out"/cluster/toy/runs/*/events.jsonl
 # `./dev check` runs the tests as another user.
 chmod -R a+rX "$out"
 
