@@ -118,6 +118,10 @@ impl Pod {
         if let Some(node) = &self.node {
             spec["nodeName"] = json!(node);
         }
+        if workload.is_pinned {
+            spec["nodeSelector"] = json!({ "kubernetes.io/hostname": workload.nodes.first() });
+            spec["tolerations"] = json!([{ "operator": "Exists" }]);
+        }
         json!({
             "kind": "Pod", "apiVersion": "v1", "metadata": metadata, "spec": spec,
             "status": { "phase": self.phase.name(), "conditions": self.conditions(is_ready) },
