@@ -31,6 +31,8 @@ const CHANNEL: &str = "stable-25.0";
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
 pub(crate) fn thousand_hosts() -> ExitCode {
+    // The binary does the same at its start. The unused parts of huge pages would count as memory.
+    rustix::thread::disable_transparent_huge_pages(true).unwrap();
     let mut figures = Vec::new();
     let before = resident();
     let fleet = hosts();
