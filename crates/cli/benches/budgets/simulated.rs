@@ -69,7 +69,8 @@ pub(crate) fn thousand_hosts() -> ExitCode {
     let join = rehearsal::runtime().unwrap().block_on(join());
     let (adopted, checked) = rehearsal::runtime().unwrap().block_on(first_contact());
     let again_took = median(again.iter().map(|one| one.real.as_secs_f64()).collect());
-    let again_peak = again.iter().map(|one| one.peak).fold(0.0, f64::max);
+    // The allocator returns memory with a delay, so the first sample starts with a varying part of the install's.
+    let again_peak = again[1..].iter().map(|one| one.peak).fold(0.0, f64::max);
     let figure = |name, value, unit, budget, about| Figure {
         name,
         value,
