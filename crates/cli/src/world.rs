@@ -300,7 +300,7 @@ pub struct Invocation {
 
 pub type Observer = Box<dyn Fn(&product::run::Run) -> Arc<dyn phase::Sink> + Send + Sync>;
 
-pub type AmendPhases = Box<dyn Fn(&mut phase::Manager<product::run::MkeDomain>) + Send + Sync>;
+pub type AmendPhases = Box<dyn Fn(&mut phase::Manager<product::run::ClusterDomain>) + Send + Sync>;
 
 impl World {
     /// Prints a warning or an error, and the next step.

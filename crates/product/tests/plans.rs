@@ -17,7 +17,7 @@ use product::engine::probe_sources::ProbeSources;
 use product::facts::parse::{ParseError, parse};
 use product::facts::{Facts, InstallerContainer, ParseContext};
 use product::installer::operation::Operation;
-use product::run::{Clock, Hosts, MkeDomain, Run, RunInputs};
+use product::run::{Clock, ClusterDomain, Hosts, Run, RunInputs};
 use product::tool::{LABEL_OPERATION, LABEL_REQUEST, MKE};
 use proptest::prelude::*;
 
@@ -132,7 +132,7 @@ impl Case {
         Hosts::new(run, facts.collect())
     }
 
-    fn plan_of(&self, manager: &Manager<MkeDomain>) -> PlanReport {
+    fn plan_of(&self, manager: &Manager<ClusterDomain>) -> PlanReport {
         let hosts = self.observed();
         let roster = Roster::new(hosts.run.names().iter().cloned());
         let folded = fold(&manager.course(&hosts), &roster, &hosts);
@@ -148,7 +148,7 @@ impl Case {
         self.plan_of(&product::commands::reset::reset(connecting()))
     }
 
-    fn findings(&self, manager: &Manager<MkeDomain>) -> Vec<Finding> {
+    fn findings(&self, manager: &Manager<ClusterDomain>) -> Vec<Finding> {
         let hosts = self.observed();
         let checks = manager.checks.iter();
         checks.flat_map(|check| check.check(&hosts)).collect()
@@ -243,7 +243,7 @@ fn an_msr_host_gets_the_same_steps_as_a_worker() {
         let roster = Roster::new(hosts.run.names().iter().cloned());
         let checks = manager.checks.iter();
         let findings: Vec<Finding> = checks.flat_map(|check| check.check(&hosts)).collect();
-        let may_be_excluded = MkeDomain::may_be_excluded(&hosts.run, HostId(2));
+        let may_be_excluded = ClusterDomain::may_be_excluded(&hosts.run, HostId(2));
         let plan = fold(&manager.course(&hosts), &roster, &hosts).plan;
         // Compare only phases and hosts, because an MSR host has one more label.
         let steps = plan.steps.into_iter().map(|step| (step.phase, step.host));

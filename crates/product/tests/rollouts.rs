@@ -24,7 +24,7 @@ use phase::{
     Roster, RunReport, Sink, Stop,
 };
 use product::run::connect::Connecting;
-use product::run::{Clock, MkeDomain, Run, RunInputs};
+use product::run::{Clock, ClusterDomain, Run, RunInputs};
 use renew_engines::RenewEngines;
 
 const WORKERS: u8 = 6;
@@ -94,8 +94,8 @@ impl Cluster {
     /// Runs `apply` after `change` has modified its phases. Returns the report and the events.
     async fn apply(
         &self,
-        change: impl FnOnce(&mut Manager<MkeDomain>),
-    ) -> (RunReport<MkeDomain>, Vec<Event>) {
+        change: impl FnOnce(&mut Manager<ClusterDomain>),
+    ) -> (RunReport<ClusterDomain>, Vec<Event>) {
         self.run(
             |connecting| product::commands::apply::apply(connecting, None),
             change,
@@ -106,9 +106,9 @@ impl Cluster {
     /// Like `apply`, for the phases of any command.
     async fn run(
         &self,
-        phases: fn(Connecting) -> Manager<MkeDomain>,
-        change: impl FnOnce(&mut Manager<MkeDomain>),
-    ) -> (RunReport<MkeDomain>, Vec<Event>) {
+        phases: fn(Connecting) -> Manager<ClusterDomain>,
+        change: impl FnOnce(&mut Manager<ClusterDomain>),
+    ) -> (RunReport<ClusterDomain>, Vec<Event>) {
         let recorder = Arc::new(Recorder::default());
         let emitter = Emitter::new(vec![Arc::clone(&recorder) as Arc<dyn Sink>]);
         let connector = Arc::new(hosts::connector(&self.fleet));
@@ -194,7 +194,7 @@ async fn a_custom_rolling_phase_respects_max_unavailable_and_converges() {
     let cluster = Cluster::bare();
     let (installed, _) = cluster.apply(|_| {}).await;
     assert_eq!(installed.ending, Ending::Done, "{:?}", installed.failures);
-    let started = |report: &RunReport<MkeDomain>| -> BTreeMap<phase::HostId, Known<u64>> {
+    let started = |report: &RunReport<ClusterDomain>| -> BTreeMap<phase::HostId, Known<u64>> {
         let facts = report.hosts.facts();
         facts
             .map(|(host, facts)| (host, facts.engine.started.clone().unwrap()))

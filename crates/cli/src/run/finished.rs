@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::Suggest;
 use phase::{Ending, RunReport, StopReason};
-use product::run::{MkeDomain, Run};
+use product::run::{ClusterDomain, Run};
 use product::tunnel::Ports;
 use report::FinishReport;
 use report::fold::Titles;
@@ -14,7 +14,7 @@ use crate::error;
 
 /// The result of a run.
 pub(crate) struct Finished {
-    pub(crate) report: RunReport<MkeDomain>,
+    pub(crate) report: RunReport<ClusterDomain>,
     /// The number of workers that a run with these flags may leave out.
     pub(crate) allowed_unreachable: usize,
     /// The state shared by all phases.
@@ -51,7 +51,7 @@ impl Finished {
 }
 
 /// Returns the exit status of a run.
-pub(crate) fn exit_status(report: &RunReport<MkeDomain>) -> u8 {
+pub(crate) fn exit_status(report: &RunReport<ClusterDomain>) -> u8 {
     match report.ending {
         Ending::Done => error::DONE,
         Ending::Planned if !report.excluded.is_empty() => error::FAILED,

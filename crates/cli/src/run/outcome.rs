@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use phase::event::NextCommand;
 use phase::{Domain as _, Ending, Failure};
-use product::run::MkeDomain;
+use product::run::ClusterDomain;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -62,7 +62,7 @@ impl Outcome {
             failures: fold.failures.clone(),
             excluded: excluded.collect(),
             drained: fold.drained().into_iter().map(str::to_owned).collect(),
-            skipped_checks: MkeDomain::skipped_checks(&finished.run),
+            skipped_checks: ClusterDomain::skipped_checks(&finished.run),
             next: fold.next().to_vec(),
             backups: ended.map(|ended| ended.backups.clone()).unwrap_or_default(),
             directory: directory.map(|path| path.display().to_string()),

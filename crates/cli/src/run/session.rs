@@ -18,7 +18,7 @@ use product::commands::supported::Purpose;
 use product::installer::generated_password;
 use product::run::connect::Connecting;
 use product::run::lock::HostLocks;
-use product::run::{Clock, MkeDomain, Run, RunInputs};
+use product::run::{Clock, ClusterDomain, Run, RunInputs};
 use report::{
     FinishReport, Output, PauseHandle, RunDirectory, Sinks, SinksOptions, Style, Verbosity,
 };
@@ -101,7 +101,7 @@ pub(crate) async fn run(
     world: &mut World,
     request: &Request<'_>,
     config: Config,
-    build: impl FnOnce(Connecting) -> Manager<MkeDomain>,
+    build: impl FnOnce(Connecting) -> Manager<ClusterDomain>,
 ) -> Result<Finished, CliError> {
     run_with_prompts(world, request, config, |connecting, _| build(connecting)).await
 }
@@ -111,7 +111,7 @@ pub(crate) async fn run_with_prompts(
     world: &mut World,
     request: &Request<'_>,
     mut config: Config,
-    build: impl FnOnce(Connecting, PauseHandle) -> Manager<MkeDomain>,
+    build: impl FnOnce(Connecting, PauseHandle) -> Manager<ClusterDomain>,
 ) -> Result<Finished, CliError> {
     (world.policy.adapt_config)(&mut config);
     request.run.map_or(Ok(()), RunOptions::validate)?;
@@ -290,7 +290,7 @@ fn annotations(
 }
 
 /// Points to `recover` if unreachable managers have ended the run before its checks could.
-fn print_lost_majority(world: &mut World, report: &RunReport<MkeDomain>) {
+fn print_lost_majority(world: &mut World, report: &RunReport<ClusterDomain>) {
     let is_unreachable = report.failures.iter().any(|failure| failure.unreachable);
     if is_unreachable && let Some((message, hint)) = lost_majority(&report.hosts) {
         world.say_with_hint(&format!("error: {message}"), &hint);

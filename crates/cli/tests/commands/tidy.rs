@@ -277,7 +277,7 @@ fn files_have_specific_names_and_a_module_comment() {
 fn only_image_phases_check_for_windows() {
     for (path, text) in files(&["rs"]) {
         let shown = path.display().to_string();
-        if !text.contains("impl Phase<MkeDomain>")
+        if !text.contains("impl Phase<ClusterDomain>")
             || !path.starts_with("crates/product/src")
             || shown.ends_with("_images.rs")
         {

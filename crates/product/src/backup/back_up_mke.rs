@@ -21,7 +21,7 @@ use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
 use crate::host::checks::privilege;
 use crate::mke::mke4;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::cluster_name;
 use crate::swarm::majority::stale_copy;
 
@@ -149,7 +149,7 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Warns if launchpad could not read the part that it has just stored.
-pub(crate) fn warn_if_unproved(cx: &Context<MkeDomain>, backup: &StoredBackup, part: Part) {
+pub(crate) fn warn_if_unproved(cx: &Context<ClusterDomain>, backup: &StoredBackup, part: Part) {
     if let Some(reason) = backup.detail(part, UNPROVED) {
         let message =
             format!("the backup of {part} was saved, but could not be verified: {reason}");
@@ -221,7 +221,7 @@ impl BackUpMke {
     /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.
     pub(crate) async fn make(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         chosen: HostId,
         version: &str,
@@ -239,7 +239,7 @@ impl BackUpMke {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for BackUpMke {
+impl Phase<ClusterDomain> for BackUpMke {
     type Change = BackUp;
 
     fn id(&self) -> &'static str {
@@ -283,7 +283,7 @@ impl Phase<MkeDomain> for BackUpMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -325,7 +325,7 @@ fn nothing_to_back_up(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Checks that a backup can be created and stored, and that it is not one of a stale copy of the swarm.
-impl Check<MkeDomain> for BackUpMke {
+impl Check<ClusterDomain> for BackUpMke {
     fn id(&self) -> &'static str {
         "validate-backup"
     }

@@ -5,12 +5,12 @@ use phase::{Context, Failure, Finding, HostId};
 use crate::archive::images::plain_name;
 use crate::images::installer_image::InstallerImage;
 use crate::images::{availability, installer_names};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 /// Returns a manager that has the installer of a release, and the name of the image there. If no
 /// manager has it, `chosen` gets it.
 pub(super) async fn provide(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     chosen: HostId,
     version: &str,

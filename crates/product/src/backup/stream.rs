@@ -11,7 +11,7 @@ use crate::archive::stored_backup::Origin;
 use crate::backup::check::BackupCheck;
 use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::installer::log::parse_line;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 
 /// `$1` is the image, and `$2` the SELinux option or empty. The passphrase is in the environment.
@@ -20,7 +20,7 @@ const BACK_UP: &str = include_str!("scripts/back_up_mke.sh");
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 pub(crate) async fn take(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     image: &str,
     origin: Origin,

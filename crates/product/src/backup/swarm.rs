@@ -20,7 +20,7 @@ use crate::backup::stream::cannot_write;
 use crate::engine::restart::{start, wait_until_ready};
 use crate::facts::{Certificate, Facts, UnitState};
 use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health;
 
 const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
@@ -38,7 +38,7 @@ impl fmt::Display for CopyState {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for BackUpSwarm {
+impl Phase<ClusterDomain> for BackUpSwarm {
     type Change = CopyState;
 
     fn id(&self) -> &'static str {
@@ -91,7 +91,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&CopyState>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -122,7 +122,7 @@ impl Phase<MkeDomain> for BackUpSwarm {
 
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&CopyState>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -137,7 +137,7 @@ pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
     certificate.expires().as_secs().try_into().ok()
 }
 
-fn details(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Details {
+fn details(cx: &Context<ClusterDomain>, id: HostId, facts: &Facts) -> Details {
     let engine = facts.engine_version().unwrap_or_default();
     Details::from([
         (

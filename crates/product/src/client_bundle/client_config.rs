@@ -8,7 +8,7 @@ use phase::{Context, Failure, HostId, Observe};
 use crate::client_bundle::Download;
 use crate::client_bundle::download::fetch;
 use crate::facts::Facts;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::connect::Connecting;
 
 pub struct ClientConfig {
@@ -17,7 +17,7 @@ pub struct ClientConfig {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for ClientConfig {
+impl Observe<ClusterDomain> for ClientConfig {
     fn id(&self) -> &'static str {
         "client-config"
     }
@@ -30,7 +30,7 @@ impl Observe<MkeDomain> for ClientConfig {
     /// hosts wait for the result.
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _: &mut Facts,
     ) -> Result<(), Failure> {

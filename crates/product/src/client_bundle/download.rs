@@ -28,7 +28,7 @@ use crate::mke::api::login::{Credentials, ErrorResponse, LoginError, log_in, log
 use crate::mke::api::{Api, ApiError};
 use crate::mke::mke4;
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::MKE_CONTROLLER;
 
 /// Maximum number of managers to contact concurrently.
@@ -55,7 +55,7 @@ impl AttemptError {
 }
 
 /// Downloads the administrator's client bundle. MKE creates a new key on every call.
-pub(crate) async fn fetch(cx: &Context<MkeDomain>, connecting: &Connecting) -> Fetched {
+pub(crate) async fn fetch(cx: &Context<ClusterDomain>, connecting: &Connecting) -> Fetched {
     let run: &Run = &cx.run;
     let for_all = |id, failure| Err(BTreeMap::from([(id, failure)]));
     let credentials = match Credentials::of(&run.config.mke) {
@@ -168,7 +168,7 @@ impl Downloader<'_> {
     /// Provides the installer image on a manager, and retries the download.
     async fn with_image(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
     ) -> Result<ClientBundle, AttemptError> {
         let facts = gather(self.run, id).await.map_err(AttemptError::Manager)?;

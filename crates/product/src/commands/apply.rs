@@ -36,16 +36,16 @@ use crate::msr::upgrade_msr::UpgradeMsr;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
 use crate::recovery::rejoin_managers::LeaveOldSwarm;
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::prune;
 use crate::workloads::has_open_record;
 
-pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<MkeDomain> {
+pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<ClusterDomain> {
     let back_up = BackUpMke {
         reason: Reason::Upgrade,
         backups,
     };
-    let checks: Vec<Box<dyn Check<MkeDomain>>> = vec![
+    let checks: Vec<Box<dyn Check<ClusterDomain>>> = vec![
         Box::new(ValidateFacts),
         Box::new(ValidateHosts),
         Box::new(ValidateBundle),
@@ -90,7 +90,7 @@ enum Restarts {
     AfterRemovals,
 }
 
-fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<MkeDomain>> {
+fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<ClusterDomain>> {
     if let Some(first) = lists::first_plan(hosts) {
         return Some(lists::start_engines(first));
     }

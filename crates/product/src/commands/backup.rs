@@ -11,17 +11,21 @@ use crate::discovery::gather_facts::Use;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::run::connect::Connecting;
 use crate::run::situation::Data;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::cluster_name;
 use crate::workloads::inspect_tasks::InspectTasks;
 
-pub fn backup(connecting: Connecting, backups: Backups, with_swarm: bool) -> Manager<MkeDomain> {
+pub fn backup(
+    connecting: Connecting,
+    backups: Backups,
+    with_swarm: bool,
+) -> Manager<ClusterDomain> {
     let swarm = BackUpSwarm(backups.clone());
     let back_up = BackUpMke {
         reason: Reason::Requested,
         backups: Some(backups),
     };
-    let mut list: Vec<Box<dyn AnyPhase<MkeDomain>>> = vec![
+    let mut list: Vec<Box<dyn AnyPhase<ClusterDomain>>> = vec![
         Box::new(back_up.clone()),
         Box::new(BackUpMsr(back_up.clone())),
     ];

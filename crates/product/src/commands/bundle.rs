@@ -10,10 +10,10 @@ use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::offline_bundle::collect_images::CollectImages;
 use crate::offline_bundle::collect_packages::CollectPackages;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::connect::Connecting;
 
-pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Manager<MkeDomain> {
+pub fn collect(connecting: Connecting, draft: &Arc<Mutex<BundleWriter>>) -> Manager<ClusterDomain> {
     let packages = || Box::new(CollectPackages(Arc::clone(draft)));
     let images = || Box::new(CollectImages(Arc::clone(draft)));
     Manager {

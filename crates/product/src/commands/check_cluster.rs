@@ -6,13 +6,13 @@ use phase::Manager;
 
 use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::connect::Connecting;
 use crate::run::connect_hosts::Connect;
 use crate::vendor::record_answers::RecordAnswers;
 
 /// Returns the phases of `check cluster`, which are read-only. `answers` also gathers the facts.
-pub fn check_cluster(connecting: Connecting, answers: RecordAnswers) -> Manager<MkeDomain> {
+pub fn check_cluster(connecting: Connecting, answers: RecordAnswers) -> Manager<ClusterDomain> {
     Manager {
         observe: vec![
             Box::new(Connect(Arc::new(connecting.clone()))),

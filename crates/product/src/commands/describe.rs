@@ -12,17 +12,17 @@ use crate::host::checks::privilege;
 use crate::msr;
 use crate::run::cluster::Mke;
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm;
 
 /// Returns the phases of `describe`, which are read-only.
-pub fn describe(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn describe(connecting: Connecting) -> Manager<ClusterDomain> {
     command(connecting, Use::Report)
 }
 
 /// Returns the phases of `describe hosts`. Their facts suffice for [`host_rows`] and [`gaps`], and to
 /// find unlisted nodes.
-pub fn describe_hosts(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn describe_hosts(connecting: Connecting) -> Manager<ClusterDomain> {
     command(connecting, Use::HostTable)
 }
 

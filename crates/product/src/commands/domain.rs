@@ -21,7 +21,7 @@ use crate::msr::health::Answer;
 use crate::ports::check_ports;
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run, cluster, has_pending_hooks, lock};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, cluster, has_pending_hooks, lock};
 use crate::safety::{self, needs, preconditions};
 use crate::swarm::install_settings;
 use crate::swarm::unlisted_nodes::is_slow;
@@ -29,7 +29,7 @@ use crate::workloads;
 use crate::workloads::wait::{all_workers, downtime};
 
 #[async_trait]
-impl Domain for MkeDomain {
+impl Domain for ClusterDomain {
     type Run = Run;
     type Facts = Facts;
     type Notes = Notes;

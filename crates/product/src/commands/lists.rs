@@ -34,7 +34,7 @@ use crate::ports::check_ports::CheckPorts;
 use crate::run::close_connection::CloseConnection;
 use crate::run::connect::Connecting;
 use crate::run::connect_hosts::Connect;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::init_swarm::InitSwarm;
 use crate::swarm::join_swarm::JoinSwarm;
 use crate::swarm::label_nodes::LabelNodes;
@@ -45,10 +45,10 @@ use phase::{AnyPhase, FirstPlan, HostId, Manager, Repair};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) type List = Vec<Box<dyn AnyPhase<MkeDomain>>>;
+pub(super) type List = Vec<Box<dyn AnyPhase<ClusterDomain>>>;
 
 /// Returns a command that connects to the hosts, gathers their facts, and cleans up.
-pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
+pub fn command(connecting: Connecting, facts_for: Use) -> Manager<ClusterDomain> {
     Manager {
         observe: vec![
             Box::new(Connect(Arc::new(connecting))),
@@ -65,7 +65,7 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<MkeDomain> {
 }
 
 /// Returns a command that also looks up what an installation needs.
-pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<MkeDomain> {
+pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<ClusterDomain> {
     let mut manager = command(connecting, Use::RunWithFiles);
     manager.observe.push(Box::new(msr));
     manager.observe.push(Box::new(InspectFiles));
@@ -99,7 +99,7 @@ pub(super) fn restarts() -> List {
     list
 }
 
-fn restart_engines() -> [Box<dyn AnyPhase<MkeDomain>>; 3] {
+fn restart_engines() -> [Box<dyn AnyPhase<ClusterDomain>>; 3] {
     [Role::Manager, Role::Worker, Role::Msr].map(|role| Box::new(Rolling(RestartMcr, role)) as _)
 }
 
@@ -138,7 +138,7 @@ pub(super) fn finish(last: List) -> List {
 }
 
 /// Returns a preliminary plan that gives its hosts a running engine.
-pub(super) fn start_engines(first: FirstPlan) -> Repair<MkeDomain> {
+pub(super) fn start_engines(first: FirstPlan) -> Repair<ClusterDomain> {
     let mut list: List = vec![
         Box::new(RunHooks(HookStage::BeforeApply)),
         Box::new(WriteFiles),

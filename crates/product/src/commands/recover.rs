@@ -26,7 +26,7 @@ use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::run::connect::Connecting;
 use crate::run::situation::Swarm;
-use crate::run::{Hosts, Job, MkeDomain, RestoreJob, Run, RunInputs};
+use crate::run::{ClusterDomain, Hosts, Job, RestoreJob, Run, RunInputs};
 use crate::swarm::majority::has_mke;
 pub use crate::swarm::majority::loss as lost_majority;
 
@@ -49,7 +49,11 @@ pub struct Sources {
     pub finder: Arc<dyn BackupFinder>,
 }
 
-pub fn recover(connecting: Connecting, backups: Backups, sources: Sources) -> Manager<MkeDomain> {
+pub fn recover(
+    connecting: Connecting,
+    backups: Backups,
+    sources: Sources,
+) -> Manager<ClusterDomain> {
     let mut base = command(connecting.clone(), Use::Run);
     base.observe.push(Box::new(InspectRaft));
     let chosen = sources.chosen.as_ref().filter(|_| !sources.allows_foreign);
@@ -115,12 +119,12 @@ struct Recovery {
 }
 
 #[async_trait]
-impl NextStage<MkeDomain> for Recovery {
+impl NextStage<ClusterDomain> for Recovery {
     async fn next(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
-    ) -> Result<Option<Stage<MkeDomain>>, Failure> {
+    ) -> Result<Option<Stage<ClusterDomain>>, Failure> {
         use RecoveryStage::{Rejoin, Restore, Salvage};
         let situation = &hosts.cluster.situation;
         let all_hosts = self
@@ -153,14 +157,18 @@ impl NextStage<MkeDomain> for Recovery {
 }
 
 impl Recovery {
-    fn manager(&self, list: List) -> Manager<MkeDomain> {
+    fn manager(&self, list: List) -> Manager<ClusterDomain> {
         Manager {
             list,
             ..command(self.connecting.clone(), Use::Run)
         }
     }
 
-    fn salvage(&self, cx: &Context<MkeDomain>, hosts: &Hosts) -> (Arc<Run>, Manager<MkeDomain>) {
+    fn salvage(
+        &self,
+        cx: &Context<ClusterDomain>,
+        hosts: &Hosts,
+    ) -> (Arc<Run>, Manager<ClusterDomain>) {
         let message =
             "the swarm is recovered, but MKE is still unhealthy: trying to back it up anyway";
         let hint = "the vendor warns that such a backup may lack data. To restore an earlier one, pass `--backup`";
@@ -174,9 +182,9 @@ impl Recovery {
 
     async fn restore(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
-    ) -> Result<(Arc<Run>, Manager<MkeDomain>), Failure> {
+    ) -> Result<(Arc<Run>, Manager<ClusterDomain>), Failure> {
         let mut run = self.on_members(hosts);
         let backup = self.choose(cx, hosts, &run.inputs.stored_backups).await?;
         let version = backup.version.as_deref().map(Version::parse);
@@ -222,7 +230,7 @@ impl Recovery {
     /// running release that passes verification.
     async fn choose(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         stored: &[StoredBackup],
     ) -> Result<VerifiedBackup, Failure> {

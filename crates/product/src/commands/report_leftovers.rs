@@ -10,9 +10,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::{Facts, PathState};
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
-type HostState = phase::HostState<MkeDomain>;
+type HostState = phase::HostState<ClusterDomain>;
 
 pub struct ReportLeftovers;
 
@@ -117,7 +117,7 @@ fn quoted(name: &String) -> String {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ReportLeftovers {
+impl Phase<ClusterDomain> for ReportLeftovers {
     type Change = Leftovers;
 
     fn id(&self) -> &'static str {
@@ -171,7 +171,7 @@ impl Phase<MkeDomain> for ReportLeftovers {
 
     async fn run(
         &self,
-        _: &Context<MkeDomain>,
+        _: &Context<ClusterDomain>,
         step: &Step<&Leftovers>,
         _: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -20,12 +20,12 @@ use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::mke::uninstall_mke::UninstallMke;
 use crate::msr::uninstall_msr::UninstallMsr;
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm;
 use crate::swarm::leave_swarm::LeaveSwarm;
 use crate::swarm::unlisted_nodes::presumed_node;
 
-pub fn reset(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn reset(connecting: Connecting) -> Manager<ClusterDomain> {
     Manager {
         checks: vec![Box::new(ValidateReset)],
         list: vec![
@@ -53,7 +53,7 @@ pub fn kept(hosts: &Hosts) -> Option<String> {
 /// Rejects a reset up front if it would fail partway through.
 struct ValidateReset;
 
-impl Check<MkeDomain> for ValidateReset {
+impl Check<ClusterDomain> for ValidateReset {
     fn id(&self) -> &'static str {
         "validate-hosts"
     }

@@ -26,7 +26,7 @@ use crate::restore::validate_msr_login::ValidateMsrLogin;
 use crate::restore::validate_msr_restore::ValidateMsrRestore;
 use crate::restore::validate_restore::{ValidateRestore, restores_swarm};
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain, RestoreJob};
+use crate::run::{ClusterDomain, Hosts, RestoreJob};
 
 /// Restores `backup`. If `backups` is given, first stores a backup of what is replaced there.
 pub fn restore(
@@ -34,7 +34,7 @@ pub fn restore(
     backup: VerifiedBackup,
     backups: Option<Backups>,
     job: RestoreJob,
-) -> Manager<MkeDomain> {
+) -> Manager<ClusterDomain> {
     let with_msr = job.msr;
     let back_up = BackUpCurrentMke::new(backups.clone(), Reason::Replaced);
     let mut list: List = vec![Box::new(RunHooks(HookStage::BeforeApply))];
@@ -101,7 +101,7 @@ fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
 }
 
 /// Returns a first plan that restores the swarm. Its nodes and services are unknown until then.
-fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<MkeDomain>> {
+fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<ClusterDomain>> {
     let target = restore_swarm::target(hosts, backup).ok();
     let target = target.filter(|_| restores_swarm(hosts));
     let target = target.or_else(|| restore_swarm::unfinished(hosts, backup))?;

@@ -13,9 +13,9 @@ use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::validate_roll;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::run::connect::Connecting;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
-pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
+pub fn roll(connecting: Connecting) -> Manager<ClusterDomain> {
     let mut base = command(connecting, Use::Run);
     base.observe.push(Box::new(InspectMsr {
         members: true,
@@ -35,7 +35,7 @@ pub fn roll(connecting: Connecting) -> Manager<MkeDomain> {
 
 struct ValidateRoll;
 
-impl Check<MkeDomain> for ValidateRoll {
+impl Check<ClusterDomain> for ValidateRoll {
     fn id(&self) -> &'static str {
         "validate-roll"
     }

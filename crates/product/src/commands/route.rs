@@ -14,7 +14,7 @@ use crate::facts::{Facts, LABEL_DRAINED};
 use crate::mke::upgrade_mke;
 use crate::mke::worker_upgrade::WorkerUpgrade;
 use crate::msr;
-use crate::run::{ApplyJob, Hosts, Job, MkeDomain, Run};
+use crate::run::{ApplyJob, ClusterDomain, Hosts, Job, Run};
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::unlisted_nodes::orphans;
 use crate::swarm::{label_nodes, record_cluster_name};
@@ -42,7 +42,7 @@ struct Span {
 /// # Errors
 ///
 /// Fails if several hops are needed, and the configuration does not allow them.
-pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<MkeDomain>>, Vec<Finding>> {
+pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<ClusterDomain>>, Vec<Finding>> {
     let run = &hosts.run;
     let Some(engines) = engines(hosts) else {
         return Ok(Vec::new());
@@ -171,7 +171,7 @@ fn hops(
     stops: &[Stop],
     titles: Vec<String>,
     is_unfinished: bool,
-) -> Vec<Hop<MkeDomain>> {
+) -> Vec<Hop<ClusterDomain>> {
     let each = titles.into_iter().enumerate().map(|(index, title)| {
         let place = Place {
             is_first: index == 0,
@@ -184,7 +184,7 @@ fn hops(
 }
 
 /// Returns the hop to `stop`. The last hop has none, because it applies the configuration itself.
-fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<MkeDomain> {
+fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<ClusterDomain> {
     let mut config = run.config.clone();
     let mut inputs = run.inputs.clone();
     let options = run.apply_options();

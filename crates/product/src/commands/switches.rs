@@ -8,7 +8,7 @@ use crate::check_id::CheckId;
 use crate::installer::operation::FORCE_BACKUP;
 use crate::mke::worker_upgrade::MANUAL;
 use crate::ports::FORCE_PORTS;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 
 /// Known switches in one list of flags.
 struct Group {
@@ -96,7 +96,7 @@ pub(crate) fn check_plan(config: &Config, plan: &PlanReport) -> Vec<Finding> {
 }
 
 /// Warns of those that [`check_plan`] lets pass, because they may work.
-pub(crate) fn warn(cx: &Context<MkeDomain>, plan: &PlanReport) {
+pub(crate) fn warn(cx: &Context<ClusterDomain>, plan: &PlanReport) {
     for one in mistakes(&cx.run.config) {
         if one.affects(plan) && one.switch.may_work {
             cx.warn_of(

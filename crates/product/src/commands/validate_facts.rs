@@ -5,11 +5,11 @@ use phase::{Check, Finding};
 use crate::check_id::CheckId;
 use crate::commands::{selection, windows_checks};
 use crate::diagnosis::{self, Reader};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 pub struct ValidateFacts;
 
-impl Check<MkeDomain> for ValidateFacts {
+impl Check<ClusterDomain> for ValidateFacts {
     fn id(&self) -> &'static str {
         "validate-facts"
     }

@@ -9,12 +9,12 @@ use crate::host::checks::{self};
 use crate::host::{conflicts, file_checks};
 use crate::ports::listeners;
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm;
 
 pub struct ValidateHosts;
 
-impl Check<MkeDomain> for ValidateHosts {
+impl Check<ClusterDomain> for ValidateHosts {
     fn id(&self) -> &'static str {
         "validate-hosts"
     }

@@ -9,12 +9,12 @@ use crate::engine::versions::needs_engine;
 use crate::facts::Facts;
 use crate::ports::{VXLAN, disables_vxlan};
 use crate::run::cluster::Mke;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 
 /// These checks alone, for a command without `validate-facts`.
 pub(crate) struct ValidateWindowsHosts;
 
-impl Check<MkeDomain> for ValidateWindowsHosts {
+impl Check<ClusterDomain> for ValidateWindowsHosts {
     fn id(&self) -> &'static str {
         "validate-windows-hosts"
     }

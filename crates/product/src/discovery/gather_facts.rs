@@ -12,7 +12,7 @@ use crate::discovery::watched_paths::gather_with_files;
 use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
 use crate::facts::{Cause, Facts, NodeState};
 use crate::run::failure::log_unknown;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 pub struct GatherFacts(pub Use);
 
@@ -76,7 +76,7 @@ const REPORT_TIMEOUTS: &[(Missing, Duration)] = &[
 ];
 
 #[async_trait]
-impl Observe<MkeDomain> for GatherFacts {
+impl Observe<ClusterDomain> for GatherFacts {
     fn id(&self) -> &'static str {
         "gather-facts"
     }
@@ -91,7 +91,7 @@ impl Observe<MkeDomain> for GatherFacts {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
@@ -148,7 +148,7 @@ fn other_name(address: &str, target: &str) -> Option<String> {
 /// facts. A timeout is not an error here: a swarm without a quorum never elects a leader, and later
 /// checks report that.
 async fn wait_for(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts_for: Use,
     missing: Missing,

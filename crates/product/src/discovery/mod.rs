@@ -18,7 +18,7 @@ use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
 use crate::run::standing::Unread;
-use crate::run::{MkeDomain, Run, lock};
+use crate::run::{ClusterDomain, Run, lock};
 use crate::tool::{LABEL_OPERATION, MSR};
 
 /// Runs the discovery script on a host, and parses its output.
@@ -29,7 +29,7 @@ pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
 /// Polls the facts of a host until `check` accepts them. A failed query ends the wait only as
 /// [`Polled::Failed`] does.
 pub(crate) async fn poll_facts<T, F>(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     what: &str,
     timeout: Duration,

@@ -9,7 +9,7 @@ use phase::{Context, HostId};
 use crate::drain::{DrainScope, Node};
 use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::workloads::wait::moves::Pace;
 
 const ENDING: &str = "is terminating";
@@ -53,7 +53,7 @@ impl<'a> Eviction<'a> {
     /// Cordons the node, requests the remaining evictions, and describes what is left. Idempotent.
     pub(super) async fn poll(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
     ) -> Result<Vec<String>, KubernetesError> {
         let node = self.node.find(self.kubernetes).await?;

@@ -25,7 +25,7 @@ use crate::kubernetes::objects::KubeNode;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
 use crate::tool::names::MKE_KUBELET;
@@ -64,7 +64,7 @@ impl Node {
     /// Stops scheduling on the node, and marks it so that a later run can return it to service.
     pub(crate) async fn cordon(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         scope: DrainScope,
     ) -> Result<(), Failure> {
@@ -83,7 +83,7 @@ impl Node {
     /// some of the workloads. Also fails if the last replicas of a workload do not start elsewhere.
     pub(crate) async fn drain(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         scope: DrainScope,
         kubernetes: Option<&Kubernetes>,
@@ -160,7 +160,7 @@ impl Node {
     /// Fails if the managers reject the update or do not respond, or if the wait times out.
     pub(crate) async fn return_to_service(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
@@ -179,7 +179,7 @@ impl Node {
     /// Reverts the drain of a node that was not changed.
     pub(crate) async fn undo_drain(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
@@ -194,7 +194,7 @@ impl Node {
     /// A node that may belong to another host is only uncordoned. A failure is a warning.
     pub(crate) async fn forget(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         kubernetes: &Kubernetes,
         hosts: &Hosts,
     ) {
@@ -222,7 +222,7 @@ impl Node {
     /// outlasts a dead kubelet for longer than an upgrade can take.
     async fn wait_for_kubelet(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         kubernetes: &Kubernetes,
     ) -> Result<(), Failure> {
@@ -263,7 +263,7 @@ impl Node {
     /// the next run relies on it to find nodes that are still drained.
     async fn release(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
@@ -294,7 +294,10 @@ impl Node {
     }
 
     /// Returns the tasks running on the node, or `None` if the node is down.
-    async fn running_tasks(&self, cx: &Context<MkeDomain>) -> Result<Option<Vec<String>>, Failure> {
+    async fn running_tasks(
+        &self,
+        cx: &Context<ClusterDomain>,
+    ) -> Result<Option<Vec<String>>, Failure> {
         let command = Command::script(TASKS, Effect::Read)
             .arg(&self.id)
             .title("read the tasks of the node")
@@ -310,7 +313,7 @@ impl Node {
 
 /// Applies the drain policy to a node that is not empty in time.
 fn not_emptied(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     failure: Failure,
     has_job: bool,

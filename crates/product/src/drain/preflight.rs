@@ -10,7 +10,7 @@ use crate::check_id::CheckId;
 use crate::drain::{DrainScope, Node};
 use crate::kubernetes::objects::KubeNode;
 use crate::kubernetes::{Kubernetes, KubernetesError};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::Classify as _;
 use crate::tool::names::MKE_KUBELET;
 
@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// Fails with the first such problem, unless the drain policy lets the run continue.
 pub(crate) async fn check(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     kubernetes: &Kubernetes,
     drains: &[(Node, DrainScope)],

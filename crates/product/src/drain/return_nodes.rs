@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::drain;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::chosen_availability;
 use crate::workloads::wait::start_containers;
 
@@ -32,7 +32,7 @@ impl fmt::Display for ReturnToService {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ReturnNodes {
+impl Phase<ClusterDomain> for ReturnNodes {
     type Change = ReturnToService;
 
     fn id(&self) -> &'static str {
@@ -98,7 +98,7 @@ impl Phase<MkeDomain> for ReturnNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&ReturnToService>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

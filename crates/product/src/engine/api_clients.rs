@@ -15,7 +15,7 @@ use crate::engine::next_start;
 use crate::engine::versions::{installed, outdated, release, target_major};
 use crate::facts::Facts;
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::origin::Origin;
 
 /// The first major version that rejects API 1.24 by default.
@@ -111,7 +111,7 @@ async fn socket_users(run: &Run, id: HostId) -> Result<Vec<String>, Failure> {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectApiClients {
+impl Observe<ClusterDomain> for InspectApiClients {
     fn id(&self) -> &'static str {
         "inspect-api-clients"
     }
@@ -137,7 +137,7 @@ impl Observe<MkeDomain> for InspectApiClients {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

@@ -21,7 +21,7 @@ use crate::facts::{EngineState, Facts, FormerSettings, Init, SettingsTurn, text_
 use crate::host::actions::execute;
 use crate::run::edits;
 use crate::run::failure::explain_or;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct ConfigureMcr;
 
@@ -208,7 +208,7 @@ fn service_flag_conflict(facts: &Facts, text: &str) -> Option<(String, &'static 
 
 /// Asks the host's engine to validate the new settings, if it supports validation.
 pub(super) async fn check(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     change: &WriteDaemonJson,
@@ -267,7 +267,7 @@ pub(super) fn note_former_settings(id: HostId, hosts: &mut Hosts) {
 
 /// Records an edit, and writes it.
 pub(super) async fn write(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &mut Facts,
     change: &WriteDaemonJson,
@@ -295,7 +295,7 @@ pub(super) async fn write(
 }
 
 pub(crate) async fn restore_settings(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
     former: &FormerSettings,
@@ -305,7 +305,7 @@ pub(crate) async fn restore_settings(
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ConfigureMcr {
+impl Phase<ClusterDomain> for ConfigureMcr {
     type Change = WriteDaemonJson;
 
     fn id(&self) -> &'static str {
@@ -354,7 +354,7 @@ impl Phase<MkeDomain> for ConfigureMcr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WriteDaemonJson>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

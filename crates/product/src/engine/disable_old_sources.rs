@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::engine::versions::installs_packages;
 use crate::host::actions::execute;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 pub struct DisableOldSources;
 
@@ -31,7 +31,7 @@ impl fmt::Display for DisableSource {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for DisableOldSources {
+impl Phase<ClusterDomain> for DisableOldSources {
     type Change = DisableSource;
 
     fn id(&self) -> &'static str {
@@ -62,7 +62,7 @@ impl Phase<MkeDomain> for DisableOldSources {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&DisableSource>,
         _: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -17,7 +17,7 @@ use crate::facts::Facts;
 use crate::host::actions::{execute, execute_with_progress};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::run::failure::explain;
-use crate::run::{Hosts, Job, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Job, Run};
 
 pub(crate) const ID: &str = "download-packages";
 
@@ -44,7 +44,7 @@ impl fmt::Display for PackageFiles {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for DownloadPackages {
+impl Phase<ClusterDomain> for DownloadPackages {
     type Change = PackageFiles;
 
     fn id(&self) -> &'static str {
@@ -85,7 +85,7 @@ impl Phase<MkeDomain> for DownloadPackages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&PackageFiles>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -106,23 +106,23 @@ impl Phase<MkeDomain> for DownloadPackages {
 pub(crate) struct RemoveDownloads;
 
 #[async_trait]
-impl Closing<MkeDomain> for RemoveDownloads {
+impl Closing<ClusterDomain> for RemoveDownloads {
     fn id(&self) -> &'static str {
         "remove-downloads"
     }
 
     async fn close(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
-        host: &HostState<MkeDomain>,
+        host: &HostState<ClusterDomain>,
     ) -> Result<(), Failure> {
         remove(cx, id, host).await
     }
 }
 
 /// Returns the download that this run has begun on a host, and has not removed.
-pub(crate) fn pending(run: &Run, host: &HostState<MkeDomain>) -> Option<Download> {
+pub(crate) fn pending(run: &Run, host: &HostState<ClusterDomain>) -> Option<Download> {
     if !host.notes.has_download {
         return None;
     }
@@ -131,9 +131,9 @@ pub(crate) fn pending(run: &Run, host: &HostState<MkeDomain>) -> Option<Download
 
 /// Provides the packages that an install does not download itself. A download is repeated only if files have gone.
 pub(super) async fn ensure(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
-    host: &HostState<MkeDomain>,
+    host: &HostState<ClusterDomain>,
 ) -> Result<(), Failure> {
     let Some(download) = pending(&cx.run, host) else {
         return send_bundle(cx, id, &host.facts).await;
@@ -149,9 +149,9 @@ pub(super) async fn ensure(
 }
 
 pub(crate) async fn remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
-    host: &HostState<MkeDomain>,
+    host: &HostState<ClusterDomain>,
 ) -> Result<(), Failure> {
     let removal = pending(&cx.run, host).map(|download| download.remove());
     execute(cx, id, removal.as_slice()).await
@@ -175,7 +175,7 @@ fn download_of(run: &Run, facts: &Facts) -> Option<Download> {
 }
 
 async fn fetch(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     download: &Download,
@@ -192,7 +192,11 @@ async fn fetch(
 }
 
 /// Sends the packages of the bundle, if the run has one.
-async fn send_bundle(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Result<(), Failure> {
+async fn send_bundle(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
     let Some(bundle) = &cx.run.inputs.bundle else {
         return Ok(());
     };

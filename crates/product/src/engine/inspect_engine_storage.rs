@@ -13,7 +13,7 @@ use crate::engine::{next_start, refused_setting, service, storage};
 use crate::facts::{EngineState, Facts};
 use crate::host::files;
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 /// The unit names its environment files, and these may name a data directory.
 const MAX_QUERIES: usize = 3;
@@ -157,7 +157,7 @@ fn rejection(facts: &Facts, start: &Start, text: Option<&str>, stderr: &str) -> 
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectEngineStorage {
+impl Observe<ClusterDomain> for InspectEngineStorage {
     fn id(&self) -> &'static str {
         "inspect-engine-storage"
     }
@@ -176,7 +176,7 @@ impl Observe<MkeDomain> for InspectEngineStorage {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

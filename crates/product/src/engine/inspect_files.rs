@@ -10,12 +10,12 @@ use crate::engine::{service, service_checks, storage};
 use crate::facts::{EngineState, Facts};
 use crate::host::{file_checks, files};
 use crate::run::failure::explain;
-use crate::run::{Job, MkeDomain, Run};
+use crate::run::{ClusterDomain, Job, Run};
 
 pub(crate) struct InspectFiles;
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectFiles {
+impl Observe<ClusterDomain> for InspectFiles {
     fn id(&self) -> &'static str {
         "inspect-files"
     }
@@ -39,7 +39,7 @@ impl Observe<MkeDomain> for InspectFiles {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

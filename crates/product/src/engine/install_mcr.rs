@@ -16,7 +16,7 @@ use crate::engine::package_checks::with_module_hint;
 use crate::engine::{download_packages, refused_setting, service, turn};
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct InstallMcr;
 
@@ -123,7 +123,7 @@ pub(crate) fn predict_repository(run: &Run, facts: &mut Facts) {
 
 /// Provides the packages, and then writes the awaited settings: apt starts the engine itself.
 pub(crate) async fn prepare(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -133,7 +133,7 @@ pub(crate) async fn prepare(
 
 /// Installs the engine from the channel, or upgrades an older engine. Follows [`prepare`].
 pub(crate) async fn install(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -144,7 +144,7 @@ pub(crate) async fn install(
 }
 
 async fn install_packages(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -196,7 +196,7 @@ pub(crate) async fn repository(run: &Run, facts: &Facts) -> Result<Repository, F
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InstallMcr {
+impl Phase<ClusterDomain> for InstallMcr {
     type Change = InstallEngine;
 
     fn id(&self) -> &'static str {
@@ -259,7 +259,7 @@ impl Phase<MkeDomain> for InstallMcr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&InstallEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

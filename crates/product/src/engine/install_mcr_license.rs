@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::facts::Facts;
 use crate::host::actions::execute;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct InstallMcrLicense;
 
@@ -34,7 +34,7 @@ fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InstallMcrLicense {
+impl Phase<ClusterDomain> for InstallMcrLicense {
     type Change = WriteLicense;
 
     fn id(&self) -> &'static str {
@@ -80,7 +80,7 @@ impl Phase<MkeDomain> for InstallMcrLicense {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WriteLicense>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -15,7 +15,7 @@ use crate::check_id::CheckId;
 use crate::engine::{configure_mcr, next_start, service};
 use crate::facts::{EngineState, Facts, Init};
 use crate::host::inspect_routes::InspectRoutes;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::{BRIDGES, is_network_bridge};
 
 const BIP: &str = "bip";
@@ -223,7 +223,7 @@ fn ranges(settings: &Map<String, Value>, own: &[IpAddr]) -> Vec<Range> {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectClientAddress {
+impl Observe<ClusterDomain> for InspectClientAddress {
     fn id(&self) -> &'static str {
         "inspect-client-address"
     }
@@ -242,7 +242,7 @@ impl Observe<MkeDomain> for InspectClientAddress {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

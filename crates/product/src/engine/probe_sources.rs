@@ -16,7 +16,7 @@ use crate::host::files;
 use crate::host::prepare_hosts::changes_proxies;
 use crate::images::{DOCKER_HUB, archive_gaps, availability, has_release};
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 pub struct ProbeSources;
 
@@ -96,7 +96,7 @@ fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
 
 /// Tests which sources the host can reach.
 async fn probe(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     sources: &Sources,
@@ -113,7 +113,7 @@ async fn probe(
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for ProbeSources {
+impl Observe<ClusterDomain> for ProbeSources {
     fn id(&self) -> &'static str {
         "probe-sources"
     }
@@ -134,7 +134,7 @@ impl Observe<MkeDomain> for ProbeSources {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
@@ -150,7 +150,7 @@ impl Observe<MkeDomain> for ProbeSources {
 
 /// Records what the sources of a host offer, and which of them fail.
 pub(super) async fn read(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &mut Facts,
 ) -> Result<(), Failure> {

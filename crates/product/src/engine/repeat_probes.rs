@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::engine::{checks, probe_sources};
 use crate::facts::Facts;
 use crate::host::files;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 /// Maximum number of hosts that probe at the same time.
 const MAX_PARALLEL: usize = 64;
@@ -102,7 +102,7 @@ fn deferred(hosts: &Hosts) -> Vec<HostId> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RepeatProbes {
+impl Phase<ClusterDomain> for RepeatProbes {
     type Change = ProbeAgain;
 
     fn id(&self) -> &'static str {
@@ -141,7 +141,7 @@ impl Phase<MkeDomain> for RepeatProbes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         _: &Step<&ProbeAgain>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

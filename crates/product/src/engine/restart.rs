@@ -16,7 +16,7 @@ use crate::engine::versions::release;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
 use crate::run::failure::explain;
-use crate::run::{Cluster, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Run};
 
 /// Timeout for an engine to respond and for its node to rejoin the swarm.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
@@ -48,7 +48,7 @@ pub(crate) fn scope(run: &Run, cluster: &Cluster, role: Role) -> Scope {
 /// Fails if the engine does not start, or is still older than `expected`. If that is unknown, the
 /// name of the channel counts.
 pub(crate) async fn restart_if_outdated(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
     expected: Option<&str>,
@@ -82,7 +82,10 @@ pub(crate) async fn restart_if_outdated(
 }
 
 /// Asks an engine that did not answer again, and waits while it is starting. Returns whether it answers.
-pub(crate) async fn has_recovered(cx: &Context<MkeDomain>, id: HostId) -> Result<bool, Failure> {
+pub(crate) async fn has_recovered(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+) -> Result<bool, Failure> {
     let first = gather(&cx.run, id).await?;
     if first.engine_runs() || !first.engine.is_starting {
         return Ok(first.engine_runs());
@@ -107,7 +110,7 @@ pub(crate) async fn has_recovered(cx: &Context<MkeDomain>, id: HostId) -> Result
 
 /// Starts the engine if it is stopped.
 pub(crate) async fn start(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
 ) -> Result<(), Failure> {
@@ -125,7 +128,7 @@ pub(crate) async fn start(
 /// Waits for the engine to respond and, if `has_quorum` is set, to rejoin the swarm. Returns the
 /// node's swarm membership.
 pub(crate) async fn wait_until_ready(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
     has_quorum: bool,

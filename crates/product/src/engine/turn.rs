@@ -13,7 +13,7 @@ use crate::engine::configure_mcr::{self, Reader};
 use crate::engine::{next_start, service};
 use crate::facts::{Facts, FormerSettings, SettingsTurn};
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 const OTHER_TOOL_HINT: &str =
     "find the tool or hook that edits the file, make it agree with `mcrConfig`, then run again";
@@ -36,7 +36,7 @@ pub(crate) fn predict(reader: Reader, id: HostId, hosts: &mut Hosts) {
 
 /// Merges the awaited edit, if there is one, into the file as it is now.
 pub(crate) async fn write(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     reader: Reader,
     id: HostId,
     hosts: &mut Hosts,
@@ -71,7 +71,7 @@ pub(crate) async fn write(
 
 /// Ends the turn. Fails unless the engine has started with the configured values.
 pub(crate) async fn confirm(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -98,7 +98,7 @@ pub(crate) async fn confirm(
 
 /// Restores the previous file after an upgrade has failed, and returns that failure.
 pub(crate) async fn undo(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     failure: Failure,
@@ -117,7 +117,7 @@ pub(crate) async fn undo(
 }
 
 async fn restore(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     former: &FormerSettings,
@@ -161,7 +161,7 @@ async fn restore(
     Ok(())
 }
 
-async fn read(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<Facts, Failure> {
+async fn read(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) -> Result<Facts, Failure> {
     let mut facts = hosts[id].facts.clone();
     facts.update(gather(&cx.run, id).await?);
     facts.refreshed_at = Some(cx.run.clock.now());
@@ -181,7 +181,7 @@ async fn read(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<Fact
 
 /// Names the hosts that have not had their turn, but have settings that are written at once: proxies,
 /// or a daemon.json that must change together with a drop-in.
-pub(crate) fn report_pending(cx: &Context<MkeDomain>, hosts: &Hosts) {
+pub(crate) fn report_pending(cx: &Context<ClusterDomain>, hosts: &Hosts) {
     let pending = hosts.iter().filter(|(_, host)| {
         (host.notes.has_pending_proxies || !host.facts.probed.service_edits.is_empty())
             && host.facts.engine.needs_restart

@@ -14,7 +14,7 @@ use crate::check_id::CheckId;
 use crate::facts::{Engine, EngineState, Facts, Swarm};
 use crate::host::actions::execute_with_progress;
 use crate::run::failure::explain;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct UninstallMcr;
 
@@ -61,7 +61,7 @@ impl fmt::Display for RemoveEngine {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UninstallMcr {
+impl Phase<ClusterDomain> for UninstallMcr {
     type Change = RemoveEngine;
 
     fn id(&self) -> &'static str {
@@ -141,7 +141,7 @@ impl Phase<MkeDomain> for UninstallMcr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RemoveEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -5,13 +5,13 @@ use configurer::action::Action;
 use phase::{Context, Failure, HostId};
 
 use crate::host::reboot::reboot;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain_action;
 
 /// Executes actions in order, and stops at the first failure. If an action requires a reboot, the
 /// host reboots before the next action.
 pub async fn execute(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     actions: &[Action],
 ) -> Result<(), Failure> {
@@ -28,7 +28,7 @@ pub async fn execute(
 }
 
 /// Reboots the host if the preceding action requires it.
-pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result<(), Failure> {
+pub async fn follow(cx: &Context<ClusterDomain>, host: HostId, next: Next) -> Result<(), Failure> {
     match next {
         Next::Nothing => Ok(()),
         Next::Reboot { booted, has_begun } => reboot(cx, host, &booted, has_begun).await,
@@ -37,7 +37,7 @@ pub async fn follow(cx: &Context<MkeDomain>, host: HostId, next: Next) -> Result
 
 /// Like [`execute`], for slow actions: reports each action as progress.
 pub async fn execute_with_progress(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     actions: &[Action],
 ) -> Result<(), Failure> {

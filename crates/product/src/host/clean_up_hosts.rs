@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::facts::{Facts, text_hash};
 use crate::host::actions::execute;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, ClusterDomain, Hosts};
 
 pub struct CleanUpHosts;
 
@@ -96,7 +96,7 @@ fn decide(facts: &Facts) -> CleanUp {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for CleanUpHosts {
+impl Phase<ClusterDomain> for CleanUpHosts {
     type Change = CleanUp;
 
     fn id(&self) -> &'static str {
@@ -157,7 +157,7 @@ impl Phase<MkeDomain> for CleanUpHosts {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&CleanUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -13,7 +13,7 @@ use serde::Serialize;
 use crate::facts::{Account, Attributes, Facts, FileState, PathState, checksum};
 use crate::host::actions::execute;
 use crate::run::failure::explain;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 /// The changes of the files of one host.
 #[derive(Debug, Default, Serialize)]
@@ -222,7 +222,7 @@ impl FileChanges {
     /// Removes partial copies, files and directories. The record must be saved afterwards.
     pub(super) async fn run_removals(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &Facts,
     ) -> Result<(), Failure> {

@@ -8,7 +8,7 @@ use rig::{Command, Effect};
 
 use crate::facts::{Facts, Init};
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 
 /// Asks each host where its connection comes from, which also reveals the jump hosts of ssh_config.
 /// Contains whether the plan requires this.
@@ -34,7 +34,7 @@ pub(crate) fn hosts_behind(hosts: &Hosts, bastion: HostId) -> Vec<HostId> {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectRoutes {
+impl Observe<ClusterDomain> for InspectRoutes {
     fn id(&self) -> &'static str {
         "inspect-routes"
     }
@@ -53,7 +53,7 @@ impl Observe<MkeDomain> for InspectRoutes {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

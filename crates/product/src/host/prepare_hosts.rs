@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::facts::{EngineState, Facts, text_hash};
 use crate::host::actions::execute;
 use crate::run::edits;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct PrepareHosts;
 
@@ -122,7 +122,7 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for PrepareHosts {
+impl Phase<ClusterDomain> for PrepareHosts {
     type Change = Prepare;
 
     fn id(&self) -> &'static str {
@@ -213,7 +213,7 @@ impl Phase<MkeDomain> for PrepareHosts {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Prepare>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -9,7 +9,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Host;
 
 use crate::run::failure::{Classify as _, explain};
-use crate::run::{MkeDomain, lock};
+use crate::run::{ClusterDomain, lock};
 
 /// Timeout for a reboot. Servers test their memory, and Windows installs updates while it boots.
 const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -17,7 +17,7 @@ const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Reboots a host unless it is already rebooting, and waits for it to come back up. Refuses to
 /// reboot the machine on which launchpad is running.
 pub(crate) async fn reboot(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     booted: &Boot,
     has_begun: bool,

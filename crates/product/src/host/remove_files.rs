@@ -6,12 +6,12 @@ use serde_json::Value;
 
 use crate::host::actions::execute;
 use crate::host::files::FileChanges;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, ClusterDomain, Hosts};
 
 pub(crate) struct RemoveFiles;
 
 #[async_trait]
-impl Phase<MkeDomain> for RemoveFiles {
+impl Phase<ClusterDomain> for RemoveFiles {
     type Change = FileChanges;
 
     fn id(&self) -> &'static str {
@@ -47,7 +47,7 @@ impl Phase<MkeDomain> for RemoveFiles {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&FileChanges>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

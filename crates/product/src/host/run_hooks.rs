@@ -19,7 +19,7 @@ use crate::discovery::gather;
 use crate::facts::Facts;
 use crate::host::file_checks::RESTART_HINT;
 use crate::run::failure::{explain, last_lines};
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 
 const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
@@ -62,7 +62,7 @@ impl RunHooks {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RunHooks {
+impl Phase<ClusterDomain> for RunHooks {
     type Change = RunHooksOfHost;
 
     fn id(&self) -> &'static str {
@@ -113,7 +113,7 @@ impl Phase<MkeDomain> for RunHooks {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RunHooksOfHost>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -154,7 +154,7 @@ pub(crate) fn edits(run: &Run, id: HostId, commands: &[String]) -> Vec<Edit> {
 
 /// Runs hooks in order, until one fails.
 pub(crate) async fn run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     commands: &[String],

@@ -12,7 +12,7 @@ use rig::transfer::{Part, TransferError};
 use tokio::time::Instant;
 
 use crate::archive::compression::Compression;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -29,7 +29,7 @@ pub(crate) enum Input<'a> {
 /// Runs a command with a local file as its standard input, and returns its output. `failed` is the
 /// failure message.
 pub(crate) async fn upload(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     command: Command,
     title: &str,

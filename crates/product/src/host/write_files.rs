@@ -12,12 +12,12 @@ use crate::facts::{Facts, checksum};
 use crate::host::actions::execute;
 use crate::host::files::{FileChanges, planned, write, written};
 use crate::run::failure::explain_or;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, ClusterDomain, Hosts};
 
 pub(crate) struct WriteFiles;
 
 #[async_trait]
-impl Phase<MkeDomain> for WriteFiles {
+impl Phase<ClusterDomain> for WriteFiles {
     type Change = FileChanges;
 
     fn id(&self) -> &'static str {
@@ -58,7 +58,7 @@ impl Phase<MkeDomain> for WriteFiles {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&FileChanges>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -107,7 +107,7 @@ impl Phase<MkeDomain> for WriteFiles {
 }
 
 async fn send(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     file: &HostFile,
     facts: &Facts,

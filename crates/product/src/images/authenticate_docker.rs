@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::images::{login_for, needs_images, needs_msr_images};
 use crate::run::failure::explain_or;
-use crate::run::{Hosts, MkeDomain, RegistryLogin};
+use crate::run::{ClusterDomain, Hosts, RegistryLogin};
 use crate::tool::MSR;
 
 pub struct AuthenticateDocker;
@@ -62,7 +62,7 @@ fn registries(hosts: &Hosts, id: HostId) -> Vec<String> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for AuthenticateDocker {
+impl Phase<ClusterDomain> for AuthenticateDocker {
     type Change = LogIn;
 
     fn id(&self) -> &'static str {
@@ -93,7 +93,7 @@ impl Phase<MkeDomain> for AuthenticateDocker {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&LogIn>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -14,7 +14,7 @@ use crate::images::read_images::{all_archives, list_images};
 use crate::images::upload_images::load;
 use crate::images::{installer_names, relay};
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::{MKE, MSR, Tool};
 
 /// The installer of one release.
@@ -74,7 +74,7 @@ impl InstallerImage {
     /// `imageDir`, the bundle, the `imageDir` of its peers, another host, and the registry.
     pub(crate) async fn provide(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         id: HostId,
         facts: &Facts,
@@ -105,7 +105,7 @@ impl InstallerImage {
     /// Brings the image to a host that lacks it, and returns its name there.
     async fn fetch(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         id: HostId,
         facts: &Facts,

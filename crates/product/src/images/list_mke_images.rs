@@ -12,7 +12,7 @@ use crate::images::parse_listing;
 use crate::images::pull::pull;
 use crate::installer;
 use crate::run::cluster::Mke;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MKE;
 
 /// Timeout for pulling the installer image.
@@ -33,7 +33,7 @@ impl fmt::Display for ListImages {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ListMkeImages {
+impl Phase<ClusterDomain> for ListMkeImages {
     type Change = ListImages;
 
     fn id(&self) -> &'static str {
@@ -84,7 +84,7 @@ impl Phase<MkeDomain> for ListMkeImages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&ListImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

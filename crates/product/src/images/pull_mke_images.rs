@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::images::{in_repository, needed, needs_images, pull, vendor_name};
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MKE;
 
 /// Timeout for one host to pull all of its images.
@@ -37,7 +37,7 @@ impl fmt::Display for PullImages {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for PullMkeImages {
+impl Phase<ClusterDomain> for PullMkeImages {
     type Change = PullImages;
 
     fn id(&self) -> &'static str {
@@ -77,7 +77,7 @@ impl Phase<MkeDomain> for PullMkeImages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&PullImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

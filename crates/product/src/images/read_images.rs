@@ -19,7 +19,7 @@ use crate::facts::Facts;
 use crate::images::installer_image::InstallerImage;
 use crate::images::{needs_msr_images, needs_new_images};
 use crate::run::failure::explain;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::MKE_PREFIX;
 
 const DIRECTORY_HINT: &str = "add archives created by `docker save`, or remove `imageDir`";
@@ -27,7 +27,7 @@ const DIRECTORY_HINT: &str = "add archives created by `docker save`, or remove `
 pub struct ReadImages;
 
 #[async_trait]
-impl Observe<MkeDomain> for ReadImages {
+impl Observe<ClusterDomain> for ReadImages {
     fn id(&self) -> &'static str {
         "read-images"
     }
@@ -50,7 +50,7 @@ impl Observe<MkeDomain> for ReadImages {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

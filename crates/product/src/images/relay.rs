@@ -10,7 +10,7 @@ use rig::attached::Attached;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 use crate::run::receive::{ChunkSink, Transfer, read_beginning, receive};
 use crate::tool::messages::UNPACK_ERROR;
@@ -22,7 +22,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const FAILED: &str = "cannot copy the image";
 
 pub(super) async fn copy(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     from: HostId,
     to: HostId,
     image: &str,
@@ -66,7 +66,7 @@ pub(super) async fn copy(
 }
 
 async fn send(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     from: HostId,
     images: &[String],
     mut load: Load,

@@ -23,7 +23,7 @@ use crate::images::read_images::has_missing_installer;
 use crate::images::sharing::{Route, Sharing, Source, is_shareable};
 use crate::images::unpacking::check_unpacked;
 use crate::ports::free_between_hosts;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 pub struct UploadImages;
 
@@ -94,7 +94,7 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UploadImages {
+impl Phase<ClusterDomain> for UploadImages {
     type Change = LoadImages;
 
     fn id(&self) -> &'static str {
@@ -139,7 +139,7 @@ impl Phase<MkeDomain> for UploadImages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&LoadImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -157,7 +157,7 @@ impl Phase<MkeDomain> for UploadImages {
 }
 
 /// Records the archives of `imageDir` on the host, so that later runs do not read them again.
-async fn record(cx: &Context<MkeDomain>, id: HostId, facts: &mut Facts) -> Result<(), Failure> {
+async fn record(cx: &Context<ClusterDomain>, id: HostId, facts: &mut Facts) -> Result<(), Failure> {
     let Some(listing) = &facts.probed.image_directory else {
         return Ok(());
     };
@@ -174,7 +174,7 @@ async fn record(cx: &Context<MkeDomain>, id: HostId, facts: &mut Facts) -> Resul
 
 /// Uploads an archive from this machine, or copies its images from a host that has them.
 async fn get(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     file: &ImageFile,
@@ -217,7 +217,7 @@ async fn get(
 }
 
 async fn copy(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     from: HostId,
     to: HostId,
     facts: &Facts,
@@ -246,7 +246,7 @@ async fn copy(
 
 /// Uploads an archive from this machine into the engine of a host.
 pub(crate) async fn load(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     file: &ImageFile,
     sent: &UploadProgress,

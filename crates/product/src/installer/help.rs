@@ -8,7 +8,7 @@ use rig::Host;
 
 use crate::installer::ask_with;
 use crate::installer::operation::Operation;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::tool::Tool;
 
 /// Returns the help of a command of an installer, or `None` if the host lacks the image.
@@ -31,7 +31,7 @@ pub(crate) async fn read(
 
 /// Warns about each flag that the installer's help does not list.
 pub(super) async fn check_flags(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     (id, host): (HostId, &Host),
     operation: &Operation,
 ) {

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::installer::operation::Operation;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 
 /// The host starts one process for each frame, and holds it in memory.
 const FRAME_BYTES: u64 = 1 << 20;
@@ -27,7 +27,7 @@ pub(super) enum Abandoned {
 
 /// Starts the installer with `command`. Returns `None` once it has all of `input`, or has exited.
 pub(super) async fn send(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     operation: &Operation,
     command: Command,

@@ -7,7 +7,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
 use crate::facts::{Inventory, Object};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::tool::names::{is_mke_name, is_msr_name};
@@ -38,7 +38,7 @@ impl Product {
 
 /// Lists the objects on a host whose names match the product.
 pub(crate) async fn list(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     product: Product,
 ) -> Result<Inventory, Failure> {
@@ -65,7 +65,7 @@ pub(crate) async fn list(
 /// Removes the product's objects that match `selects`, and logs their names. Returns whether any
 /// object matched.
 pub(crate) async fn remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     product: Product,
     selects: impl Fn(&Object) -> bool + Sync,

@@ -33,7 +33,7 @@ use crate::installer::log::{Level, parse_line};
 use crate::installer::operation::{Found, Operation};
 use crate::run::failure::{Classify as _, explain};
 use crate::run::retry::run_with_retry;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::tool::messages::{CONTAINER_NAME_IN_USE, NO_SUCH_CONTAINER};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, Tool};
 
@@ -58,7 +58,7 @@ const ASK: &str = include_str!("ask.sh");
 /// Fails on a non-zero exit status, a fatal log line or a timeout, and if a different operation is
 /// running.
 pub async fn run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host_id: HostId,
     operation: &Operation,
     facts: &mut Facts,
@@ -109,7 +109,7 @@ pub async fn run(
 /// failed is replaced, because its input may have been cut off. Until the input is complete, Ctrl-C
 /// kills the installer.
 pub(crate) async fn run_with_input(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host_id: HostId,
     operation: &Operation,
     facts: &mut Facts,
@@ -147,7 +147,7 @@ pub(crate) async fn run_with_input(
 /// Reads the log of an operation that has ended, and removes its container. Returns the failure of
 /// the operation itself, if any.
 pub(crate) async fn collect(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host_id: HostId,
     operation: &Operation,
     facts: &mut Facts,
@@ -164,7 +164,7 @@ pub(crate) async fn collect(
 
 /// Follows the existing container of an operation to its end, removes it, and returns the result.
 async fn finish(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host_id: HostId,
     operation: &Operation,
     facts: &mut Facts,
@@ -288,7 +288,13 @@ struct Transcript {
 }
 
 impl Transcript {
-    fn take(&mut self, cx: &Context<MkeDomain>, host: HostId, operation: &Operation, line: &str) {
+    fn take(
+        &mut self,
+        cx: &Context<ClusterDomain>,
+        host: HostId,
+        operation: &Operation,
+        line: &str,
+    ) {
         self.lines += 1;
         let mut parsed = parse_line(line);
         let words = operation.tool.before_password;
@@ -340,7 +346,7 @@ fn conclude(operation: &Operation, status: i64, transcript: &Transcript) -> Resu
     }))
 }
 
-fn left_running(cx: &Context<MkeDomain>, operation: &Operation) -> Failure {
+fn left_running(cx: &Context<ClusterDomain>, operation: &Operation) -> Failure {
     let Operation { tool, name, .. } = operation;
     let message = match cx.stop.reason() {
         // A reboot removes the lock and ends the installer.
@@ -374,7 +380,7 @@ async fn start(host: &Host, operation: &Operation, facts: &mut Facts) -> Result<
 
 /// Follows the log to the end. After a lost connection, skips the lines that were already read.
 async fn follow(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host_id: HostId,
     host: &Host,
     operation: &Operation,
@@ -408,7 +414,7 @@ async fn follow(
 }
 
 async fn read_status(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: &Host,
     tool: &Tool,
 ) -> Result<Polled<i64>, Failure> {
@@ -445,7 +451,7 @@ async fn read_status(
 
 /// Removes the container, retrying after a lost connection or an engine restart. Giving up could
 /// lose the exit status, because the container may already be gone.
-async fn remove(cx: &Context<MkeDomain>, host: HostId, tool: &Tool) -> Result<(), Failure> {
+async fn remove(cx: &Context<ClusterDomain>, host: HostId, tool: &Tool) -> Result<(), Failure> {
     let command = Command::change("docker")
         .args(["rm", "--force", tool.container])
         .timeout(Duration::from_secs(60))

@@ -17,7 +17,7 @@ use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 /// Total timeout for connecting. MKE can take minutes to recover after an engine restart.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -43,7 +43,7 @@ struct Access {
 impl Kubernetes {
     /// Connects through a manager. Returns `None` if drains do not use Kubernetes.
     pub(crate) async fn connect(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         manager: HostId,
         hosts: &Hosts,
     ) -> Result<Option<Self>, Failure> {
@@ -56,7 +56,7 @@ impl Kubernetes {
     ///
     /// Fails if Kubernetes does not answer within `timeout`, or if MKE rejects the credentials.
     pub(crate) async fn connect_within(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         manager: HostId,
         hosts: &Hosts,
         timeout: Duration,
@@ -97,7 +97,7 @@ impl Kubernetes {
 
     /// Connects only to read pods, which justifies neither a wait, an image pull nor a client bundle.
     pub(crate) async fn connect_to_observe(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
     ) -> Result<Self, Failure> {
         if !Self::is_used(hosts) {
@@ -132,7 +132,7 @@ pub(crate) fn responding_manager(hosts: &Hosts) -> Option<HostId> {
 }
 
 async fn poll(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     hosts: &Hosts,
     api: &Api,

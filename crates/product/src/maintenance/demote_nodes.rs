@@ -13,7 +13,7 @@ use crate::discovery::poll_facts;
 use crate::facts::{Facts, NodeRole};
 use crate::maintenance::demotion::{TIMEOUT, demote};
 use crate::mke::readiness;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health;
 
 /// The phase `demote-nodes`.
@@ -37,7 +37,7 @@ impl fmt::Display for Demote {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for DemoteNodes {
+impl Phase<ClusterDomain> for DemoteNodes {
     type Change = Demote;
 
     fn id(&self) -> &'static str {
@@ -98,7 +98,7 @@ impl Phase<MkeDomain> for DemoteNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Demote>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -111,7 +111,7 @@ impl Phase<MkeDomain> for DemoteNodes {
 }
 
 /// Waits until the engine of a demoted host runs as a worker.
-async fn wait_for_worker(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+async fn wait_for_worker(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the host to become a worker";
     let demoted = poll_facts(cx, id, what, TIMEOUT, |seen| async move {
         let problem = if !seen.is_running_node() || seen.is_rejoining() {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::mke::readiness;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::health::{SILENT, health_of, probe_other};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
@@ -20,7 +20,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(600);
 ///
 /// Its host need not be in the configuration, so `leader` observes it.
 pub(super) async fn demote(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     node: &str,
     hosts: &Hosts,

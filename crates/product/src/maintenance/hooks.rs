@@ -16,7 +16,7 @@ use crate::check_id::CheckId;
 use crate::drain::Node;
 use crate::facts::LABEL_PENDING_HOOKS;
 use crate::host::run_hooks;
-use crate::run::{Hosts, MkeDomain, Run, has_pending_hooks};
+use crate::run::{ClusterDomain, Hosts, Run, has_pending_hooks};
 use crate::swarm::node_changes::Change;
 
 const PENDING: &str =
@@ -96,7 +96,7 @@ fn with_open<T>(run: &Run, access: impl FnOnce(&mut BTreeMap<HostId, Stage>) -> 
 
 /// Labels the node of a host that has `after` hooks, unless this run has already done so.
 pub(super) async fn begin(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -115,7 +115,7 @@ pub(super) async fn begin(
 
 /// Runs the hooks of one side. A failure stops the run, even if the host could be excluded.
 pub(super) async fn run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     side: Side,
     hosts: &Hosts,
@@ -146,7 +146,7 @@ pub(super) async fn run(
 /// Runs the `after` hooks of a host that was not changed, if its `before` hooks have succeeded.
 /// Otherwise, each worker that a run skips would stay out of service. Returns whether they ran.
 pub(super) async fn undo(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<bool, Failure> {
@@ -216,16 +216,16 @@ fn hint(run: &Run) -> String {
 pub(crate) struct ReportPendingHooks;
 
 #[async_trait]
-impl Closing<MkeDomain> for ReportPendingHooks {
+impl Closing<ClusterDomain> for ReportPendingHooks {
     fn id(&self) -> &'static str {
         "report-pending-hooks"
     }
 
     async fn close(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
-        _: &HostState<MkeDomain>,
+        _: &HostState<ClusterDomain>,
     ) -> Result<(), Failure> {
         let report =
             |stage: &mut Stage| std::mem::replace(stage, Stage::Reported) != Stage::Reported;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::drain::Node;
 use crate::facts::{NodeRole, Reachability};
 use crate::mke::readiness;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health;
 use crate::swarm::node_changes::Change;
 
@@ -30,7 +30,7 @@ impl fmt::Display for Promote {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for PromoteNodes {
+impl Phase<ClusterDomain> for PromoteNodes {
     type Change = Promote;
 
     fn id(&self) -> &'static str {
@@ -82,7 +82,7 @@ impl Phase<MkeDomain> for PromoteNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Promote>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

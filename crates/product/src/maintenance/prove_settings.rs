@@ -17,7 +17,7 @@ use crate::engine::{configure_mcr, install_mcr, next_start};
 use crate::facts::{EngineState, Facts};
 use crate::maintenance::restart_mcr::{self, RestartEngine, RestartMcr};
 use crate::maintenance::rolling_upgrade::{NodeStep, Rolling};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 
 pub struct ProveSettings;
 
@@ -68,7 +68,7 @@ fn test_hosts(hosts: &Hosts) -> Vec<(HostId, WriteDaemonJson)> {
             hosts.run.changes_role(*id, facts),
             hosts.run.is_manager(*id),
             // Such a host is out of service already.
-            !hosts.cluster.pending_hooks.contains(id) && !MkeDomain::goes_first(hosts, *id),
+            !hosts.cluster.pending_hooks.contains(id) && !ClusterDomain::goes_first(hosts, *id),
             facts.swarm.is_leader,
         )
     };
@@ -97,7 +97,7 @@ fn restart(step: &Step<&Prove>, hosts: &Hosts) -> Rolling<RestartMcr> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ProveSettings {
+impl Phase<ClusterDomain> for ProveSettings {
     type Change = Prove;
 
     fn id(&self) -> &'static str {
@@ -157,7 +157,7 @@ impl Phase<MkeDomain> for ProveSettings {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Prove>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -174,7 +174,7 @@ impl Phase<MkeDomain> for ProveSettings {
 
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Prove>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {

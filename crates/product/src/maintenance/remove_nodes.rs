@@ -16,7 +16,7 @@ use crate::kubernetes::Kubernetes;
 use crate::maintenance::demotion::demote;
 use crate::run::marker::Marker;
 use crate::run::situation::{Data, Swarm};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::prune::{is_gone, is_lost, wanted, wiped_host};
 use crate::swarm::{health, nodes};
@@ -62,7 +62,7 @@ impl fmt::Display for RemoveNode {
 /// Records a node on the managers that stay, as proof for a run that adds its host again. A wiped
 /// host needs none.
 async fn record(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     node: &str,
     hosts: &Hosts,
@@ -103,7 +103,7 @@ async fn record(
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RemoveNodes {
+impl Phase<ClusterDomain> for RemoveNodes {
     type Change = RemoveNode;
 
     fn id(&self) -> &'static str {
@@ -183,7 +183,7 @@ impl Phase<MkeDomain> for RemoveNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RemoveNode>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -221,7 +221,7 @@ impl Phase<MkeDomain> for RemoveNodes {
     /// Returns the node to service if the drain failed.
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RemoveNode>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {

@@ -20,7 +20,7 @@ use crate::facts::{EngineState, Facts, SettingsTurn};
 use crate::host::actions::follow;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::failure::explain_or;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::health;
 
 /// Restarts engines.
@@ -109,7 +109,7 @@ impl Upgrade for RestartMcr {
     }
 
     async fn prepare(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -129,7 +129,7 @@ impl Upgrade for RestartMcr {
     }
 
     async fn upgrade(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &Hosts,
@@ -145,7 +145,7 @@ impl Upgrade for RestartMcr {
     }
 
     async fn wait(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &mut Hosts,
@@ -173,7 +173,7 @@ impl Upgrade for RestartMcr {
 /// Explains why an engine failed to start. If this run changed the engine settings, restores the
 /// previous settings and restarts the engine.
 async fn does_not_start(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     platform: &dyn Platform,

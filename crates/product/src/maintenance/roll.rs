@@ -26,7 +26,7 @@ use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::msr;
 use crate::run::failure::{explain_briefly, last_lines};
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
 
 pub struct Roll;
@@ -88,7 +88,7 @@ impl Upgrade for Roll {
 
     /// If the manager retries a step, the recorded stage prevents a second command or reboot.
     async fn upgrade(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         task: &Task,
         hosts: &Hosts,
@@ -105,7 +105,7 @@ impl Upgrade for Roll {
     }
 
     async fn wait(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         task: &Task,
         hosts: &mut Hosts,
@@ -144,7 +144,11 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
     }
 }
 
-async fn run_and_check(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Result<(), Failure> {
+async fn run_and_check(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
     let before = Shutdowns::read(cx, id, facts).await?;
     run_command(cx, id).await?;
     check_engine(cx, id, facts).await?;
@@ -152,7 +156,11 @@ async fn run_and_check(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Re
     checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::ShutdownScheduled))
 }
 
-async fn check_engine(cx: &Context<MkeDomain>, id: HostId, before: &Facts) -> Result<(), Failure> {
+async fn check_engine(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    before: &Facts,
+) -> Result<(), Failure> {
     let Some(version) = roll_aftermath::engine_outside_channel(cx, id, before).await? else {
         return Ok(());
     };
@@ -160,7 +168,7 @@ async fn check_engine(cx: &Context<MkeDomain>, id: HostId, before: &Facts) -> Re
     checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::LeftChannel))
 }
 
-async fn run_command(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     let (host, job) = (cx.run.host(id)?, cx.run.roll());
     let command = Command::words(job.command.iter().cloned(), Effect::Change).timeout(job.timeout);
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
@@ -195,7 +203,11 @@ async fn run_command(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure>
     Ok(())
 }
 
-async fn reboot_host(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Result<(), Failure> {
+async fn reboot_host(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+) -> Result<(), Failure> {
     let booted = Boot::parse(&facts.system.boot_id);
     let booted = booted.ok_or_else(|| Failure::new("the host reports no boot id"))?;
     reboot(cx, id, &booted, false).await?;
@@ -209,7 +221,7 @@ async fn reboot_host(cx: &Context<MkeDomain>, id: HostId, facts: &Facts) -> Resu
 
 /// Waits until the host's node is ready, and its manager or MSR replica is healthy.
 async fn wait_until_ready(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     task: &Task,
     hosts: &mut Hosts,

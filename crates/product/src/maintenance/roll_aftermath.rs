@@ -12,7 +12,7 @@ use rig::Command;
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::maintenance::shutdown_words;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::{Classify as _, explain};
 
 /// Timeout for an answer. The command may have restarted sshd or the network.
@@ -25,7 +25,7 @@ pub(super) struct Shutdowns(BTreeSet<String>);
 impl Shutdowns {
     /// Asks a host. With `--reboot`, there is no need: the reboot cancels whatever is scheduled.
     pub(super) async fn read(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &Facts,
     ) -> Result<Self, Failure> {
@@ -45,7 +45,7 @@ impl Shutdowns {
     /// Fails if a shutdown is new since `before`. An earlier one only gives a warning.
     pub(super) fn check(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         before: &Self,
     ) -> Result<(), Failure> {
@@ -81,7 +81,7 @@ fn remedy(line: &str) -> String {
 /// Returns the installed version of the engine if it has left the channel since `before` was
 /// observed. The installed version counts, because it runs after the next restart.
 pub(super) async fn engine_outside_channel(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     before: &Facts,
 ) -> Result<Option<String>, Failure> {
@@ -106,7 +106,7 @@ pub(super) async fn engine_outside_channel(
 }
 
 /// Returns the failure for a `version` from [`engine_outside_channel`].
-pub(super) fn left_channel(cx: &Context<MkeDomain>, version: &str) -> Failure {
+pub(super) fn left_channel(cx: &Context<ClusterDomain>, version: &str) -> Failure {
     let config = &cx.run.config;
     let failure = Failure::new(format!(
         "the command has installed the engine {version}, which is outside the channel `{}`",
@@ -127,7 +127,7 @@ fn has_left(mcr: &Mcr, old: &str, new: &str) -> bool {
 
 /// Returns the output of a query, or `None` if it has failed and `check` is skipped.
 async fn ask(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     check: CheckId,
     what: &str,

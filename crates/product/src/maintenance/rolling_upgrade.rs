@@ -21,7 +21,7 @@ use crate::kubernetes::Kubernetes;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::workloads::wait::start_containers;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
@@ -70,7 +70,7 @@ pub trait Upgrade: Send + Sync + 'static {
 
     /// Runs just before [`Self::upgrade`], and returns whether the host still needs that.
     async fn prepare(
-        _cx: &Context<MkeDomain>,
+        _cx: &Context<ClusterDomain>,
         _host: HostId,
         _hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -79,7 +79,7 @@ pub trait Upgrade: Send + Sync + 'static {
 
     /// Starts the upgrade of a host.
     async fn upgrade(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         change: &Self::Change,
         hosts: &Hosts,
@@ -87,7 +87,7 @@ pub trait Upgrade: Send + Sync + 'static {
 
     /// Waits until the host runs the new version, and is healthy.
     async fn wait(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         change: &Self::Change,
         hosts: &mut Hosts,
@@ -96,7 +96,7 @@ pub trait Upgrade: Send + Sync + 'static {
     /// Reverts a failed change that has left the software as it was. Returns whether it has done so, and
     /// the host can return to service.
     async fn revert(
-        _cx: &Context<MkeDomain>,
+        _cx: &Context<ClusterDomain>,
         _host: HostId,
         _hosts: &Hosts,
     ) -> Result<bool, Failure> {
@@ -105,12 +105,12 @@ pub trait Upgrade: Send + Sync + 'static {
 }
 
 #[async_trait]
-impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
+impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
     type Change = NodeStep<U::Change>;
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Self::Change>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -145,7 +145,7 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
 
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Self::Change>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -233,14 +233,18 @@ impl<U: Upgrade> Phase<MkeDomain> for Rolling<U> {
     }
 }
 
-async fn undo_drain(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<bool, Failure> {
+async fn undo_drain(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<bool, Failure> {
     Node::of(id, hosts)?.undo_drain(cx, id, hosts).await?;
     hooks::undo(cx, id, hosts).await.map(|_| true)
 }
 
 /// Waits for the MSR replica of a host whose engine was restarted, if it has one.
 pub(super) async fn wait_for_replica(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {

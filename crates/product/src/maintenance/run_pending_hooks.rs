@@ -13,7 +13,7 @@ use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::workloads::wait::conclusion;
 
 /// The phase `run-pending-hooks`.
@@ -36,7 +36,7 @@ fn changes<U: Upgrade>(hosts: &Hosts, id: HostId) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RunPendingHooks {
+impl Phase<ClusterDomain> for RunPendingHooks {
     type Change = Hooks;
 
     fn id(&self) -> &'static str {
@@ -84,7 +84,7 @@ impl Phase<MkeDomain> for RunPendingHooks {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Hooks>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

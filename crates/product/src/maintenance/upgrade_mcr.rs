@@ -22,7 +22,7 @@ use crate::host::actions::execute;
 use crate::maintenance::rolling_upgrade::{
     NodeStep, REVERT, REVERT_AND_RETURN, Upgrade, wait_for_replica,
 };
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::health;
 
 pub struct UpgradeMcr;
@@ -123,7 +123,7 @@ impl Upgrade for UpgradeMcr {
     }
 
     async fn prepare(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -134,7 +134,7 @@ impl Upgrade for UpgradeMcr {
     }
 
     async fn upgrade(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &Hosts,
@@ -143,7 +143,7 @@ impl Upgrade for UpgradeMcr {
     }
 
     async fn wait(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         change: &ReplaceEngine,
         hosts: &mut Hosts,
@@ -166,7 +166,11 @@ impl Upgrade for UpgradeMcr {
     }
 
     /// Restores the package sources. [`turn::undo`] has restored `daemon.json`.
-    async fn revert(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Result<bool, Failure> {
+    async fn revert(
+        cx: &Context<ClusterDomain>,
+        id: HostId,
+        hosts: &Hosts,
+    ) -> Result<bool, Failure> {
         let download = download_packages::pending(&cx.run, &hosts[id]);
         // After a lost connection, the package manager of an earlier attempt may still be running.
         let (Some(download), [before]) = (download, &hosts[id].notes.before_upgrade[..]) else {

@@ -17,7 +17,7 @@ use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::mke::hops;
 use crate::mke::worker_upgrade::{self, WorkerUpgrade};
 use crate::msr;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::{Change, chosen_availability};
 use crate::tool::names::LABEL_HELD;
 
@@ -177,7 +177,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
 
     /// Removes the hold label from a worker, which makes MKE start upgrading it.
     async fn upgrade(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _: &Self::Change,
         hosts: &Hosts,
@@ -186,7 +186,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 
     async fn wait(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         change: &ReleaseWorker,
         hosts: &mut Hosts,

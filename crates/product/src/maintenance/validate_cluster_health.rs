@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::discovery::gather;
 use crate::facts::{Availability, Facts, NodeState};
 use crate::msr;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 /// Timeout for the cluster to recover from the previous hop.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -31,7 +31,7 @@ impl fmt::Display for WaitForCluster {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ValidateClusterHealth {
+impl Phase<ClusterDomain> for ValidateClusterHealth {
     type Change = WaitForCluster;
 
     fn id(&self) -> &'static str {
@@ -61,7 +61,7 @@ impl Phase<MkeDomain> for ValidateClusterHealth {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WaitForCluster>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

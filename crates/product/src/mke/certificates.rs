@@ -11,7 +11,7 @@ use crate::facts::Certificate;
 use crate::mke::api::handshake::served;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::server_certificate::decode;
 use crate::tool::names::MKE_CONTROLLER;
 
@@ -31,7 +31,10 @@ pub(crate) fn configured(run: &Run) -> Option<Certificate> {
 }
 
 /// Waits until the controller of a manager serves the configured certificate.
-pub(crate) async fn wait_until_served(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+pub(crate) async fn wait_until_served(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+) -> Result<(), Failure> {
     let Some(wanted) = configured(&cx.run) else {
         return Ok(());
     };

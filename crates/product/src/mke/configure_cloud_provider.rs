@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::facts::Facts;
 use crate::host::actions::execute;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 pub struct ConfigureCloudProvider;
 
@@ -36,7 +36,7 @@ fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ConfigureCloudProvider {
+impl Phase<ClusterDomain> for ConfigureCloudProvider {
     type Change = WriteCloudConfig;
 
     fn id(&self) -> &'static str {
@@ -86,7 +86,7 @@ impl Phase<MkeDomain> for ConfigureCloudProvider {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WriteCloudConfig>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::installer::operation::Found;
 use crate::mke::upgrade_mke::{self, Upgrade};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MKE;
 
 pub struct FinishMkeUpgrade;
@@ -24,7 +24,7 @@ pub(crate) fn unfinished_upgrade(hosts: &Hosts) -> Option<HostId> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for FinishMkeUpgrade {
+impl Phase<ClusterDomain> for FinishMkeUpgrade {
     type Change = Upgrade;
 
     fn id(&self) -> &'static str {
@@ -74,7 +74,7 @@ impl Phase<MkeDomain> for FinishMkeUpgrade {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Upgrade>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -11,7 +11,7 @@ use crate::discovery::poll_facts;
 use crate::facts::{Cause, Facts, Health};
 use crate::mke::validate_mke_health::starting;
 use crate::run::failure::{log_unknown, with_stderr};
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::health::{health_of, probe_other};
 use crate::swarm::unlisted_nodes::belongs_to;
 
@@ -63,7 +63,7 @@ fn is_starting(facts: &Facts) -> bool {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectMke {
+impl Observe<ClusterDomain> for InspectMke {
     fn id(&self) -> &'static str {
         "inspect-mke"
     }
@@ -79,7 +79,7 @@ impl Observe<MkeDomain> for InspectMke {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

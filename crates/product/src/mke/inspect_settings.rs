@@ -11,13 +11,13 @@ use crate::facts::{Facts, MkeInputs};
 use crate::mke::license::Fingerprint;
 use crate::mke::settings;
 use crate::run::failure::{log_unknown, with_stderr};
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::install_settings::{MKE_CONFIG, MKE_LICENSE};
 
 pub(crate) struct InspectSettings;
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectSettings {
+impl Observe<ClusterDomain> for InspectSettings {
     fn id(&self) -> &'static str {
         "inspect-settings"
     }
@@ -37,7 +37,7 @@ impl Observe<MkeDomain> for InspectSettings {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
@@ -54,7 +54,7 @@ impl Observe<MkeDomain> for InspectSettings {
     }
 }
 
-async fn license(cx: &Context<MkeDomain>, id: HostId) -> Option<Agreement> {
+async fn license(cx: &Context<ClusterDomain>, id: HostId) -> Option<Agreement> {
     let configured = Fingerprint::of(cx.run.config.mke.license.as_ref()?.expose_secret())?;
     match Fingerprint::read(&cx.run, id).await {
         Ok(actual) => Some(configured.compare(actual)),
@@ -66,7 +66,7 @@ async fn license(cx: &Context<MkeDomain>, id: HostId) -> Option<Agreement> {
 }
 
 /// `check settings` shows why the result is unknown.
-async fn document(cx: &Context<MkeDomain>, id: HostId, hosts: &Hosts) -> Option<Agreement> {
+async fn document(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) -> Option<Agreement> {
     let configured = cx.run.config.mke.settings().ok()?;
     let actual = settings::read(cx, id, hosts).await.ok()?.ok()?;
     Some(configured.agreement(&actual))

@@ -24,7 +24,7 @@ use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
 use crate::mke::installer_config;
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::lineage_label;
 use crate::tool::names::{MKE_CONFIG_PREFIX, MKE_INSTALLER_CONFIG, MKE_PREFIX, MKE_PROXY};
 use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
@@ -139,7 +139,7 @@ fn in_one_line(license: &SecretString) -> SecretString {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InstallMke {
+impl Phase<ClusterDomain> for InstallMke {
     type Change = Install;
 
     fn id(&self) -> &'static str {
@@ -246,7 +246,7 @@ impl Phase<MkeDomain> for InstallMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -297,7 +297,7 @@ impl Phase<MkeDomain> for InstallMke {
 
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -328,7 +328,7 @@ fn is_left_by_installer(object: &Object) -> bool {
 
 /// Reads the log of the failed installer, which may have a generated password, and waits for MKE.
 async fn keep(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Install>,
     operation: &Operation,
     hosts: &mut Hosts,
@@ -357,7 +357,7 @@ async fn keep(
 }
 
 /// Removes the configuration that was created for the installer. A failure is only a warning.
-async fn remove_config(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+async fn remove_config(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     if let Err(error) = installer_config::remove(&cx.run.manager(id)?).await {
         let name = MKE_INSTALLER_CONFIG;
         let warning = format!("the swarm config `{name}` is still there: {error}");
@@ -368,7 +368,7 @@ async fn remove_config(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failur
 
 /// Waits until the leader runs the configured version of `ucp-proxy`, and returns its facts.
 pub(crate) async fn settle(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     wanted: &str,
 ) -> Result<Facts, Failure> {

@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::facts::{Certificate, Facts};
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::server_certificate::decode;
 use crate::swarm::health;
 use crate::tool::names::MKE_CONTROLLER;
@@ -86,7 +86,7 @@ pub(crate) fn clients_notice(hosts: &Hosts) -> Option<String> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InstallMkeCertificates {
+impl Phase<ClusterDomain> for InstallMkeCertificates {
     type Change = WriteCertificates;
 
     fn id(&self) -> &'static str {
@@ -159,7 +159,7 @@ impl Phase<MkeDomain> for InstallMkeCertificates {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WriteCertificates>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

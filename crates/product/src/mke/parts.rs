@@ -14,7 +14,7 @@ use crate::discovery::{emit_versions, gather, poll_facts};
 use crate::facts::{Facts, MkeOnHost};
 use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::tool::MKE;
 use crate::tool::names::{MKE_NAMESPACE, MKE_VOLUMES};
 
@@ -31,7 +31,7 @@ pub(crate) fn exist(facts: &Facts) -> bool {
 
 /// Removes the services of MKE, then its other parts on all hosts.
 pub(crate) async fn remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -45,7 +45,7 @@ pub(crate) async fn remove(
 /// Removes the tasks and containers of MKE from all hosts, then the volumes with `last`, and updates the facts.
 /// A part that keeps running on a worker is only a warning: it holds no data of the cluster.
 pub(super) async fn remove_from_all(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &mut Hosts,
     last: fn(&dyn Platform) -> Command,
 ) -> Result<(), Failure> {
@@ -96,7 +96,7 @@ pub(super) fn forget(facts: &mut Facts) {
 }
 
 /// Turns a failed removal into a warning on a worker, or if its check is skipped.
-fn waive(cx: &Context<MkeDomain>, id: HostId, failure: Failure) -> Result<(), Failure> {
+fn waive(cx: &Context<ClusterDomain>, id: HostId, failure: Failure) -> Result<(), Failure> {
     let hint = format!(
         "see `docker ps -a` and `ctr -n {MKE_NAMESPACE} tasks ls` on the host; a reboot ends a task that hangs"
     );
@@ -113,7 +113,7 @@ fn waive(cx: &Context<MkeDomain>, id: HostId, failure: Failure) -> Result<(), Fa
     Ok(())
 }
 
-async fn remove_services(cx: &Context<MkeDomain>, leader: HostId) -> Result<(), Failure> {
+async fn remove_services(cx: &Context<ClusterDomain>, leader: HostId) -> Result<(), Failure> {
     let what = "the MKE services to be removed";
     let removed = poll_facts(cx, leader, what, TIMEOUT, |facts| async move {
         if !facts.engine_runs() || facts.is_without_leader() {
@@ -132,7 +132,7 @@ async fn remove_services(cx: &Context<MkeDomain>, leader: HostId) -> Result<(), 
 
 /// Removes the tasks and containers of MKE from one host. The swarm must no longer schedule an agent there.
 pub(crate) async fn stop(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
 ) -> Result<(), Failure> {
@@ -164,7 +164,7 @@ pub(crate) async fn stop(
 }
 
 pub(crate) async fn remove_volumes(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     command: Command,
 ) -> Result<(), Failure> {
@@ -175,7 +175,7 @@ pub(crate) async fn remove_volumes(
 
 /// Runs a removal. The next poll checks its result.
 async fn attempt(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     removal: Command,
     names: &[String],

@@ -21,7 +21,7 @@ use crate::mke::api::nodes::{self, NodeList};
 use crate::mke::api::session::Session;
 use crate::mke::api::{Api, ca};
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::chosen_availability;
 use crate::tool::names::MKE_KUBELET;
 
@@ -75,7 +75,11 @@ pub(crate) fn is_expected(hosts: &Hosts, facts: &Facts) -> bool {
 
 /// Names the workers that only MKE reports as down, if the plan would wait for them. The vendor documents that
 /// this can last, and advises trusting Kubernetes.
-pub(crate) async fn note_down_nodes(cx: &Context<MkeDomain>, hosts: &Hosts, plan: &mut PlanReport) {
+pub(crate) async fn note_down_nodes(
+    cx: &Context<ClusterDomain>,
+    hosts: &Hosts,
+    plan: &mut PlanReport,
+) {
     let returning = plan
         .steps
         .iter()
@@ -138,7 +142,7 @@ pub(crate) async fn note_down_nodes(cx: &Context<MkeDomain>, hosts: &Hosts, plan
 /// Like [`wait_for_node`], after maintenance. If the node was already down in MKE, its containers decide, and its
 /// return to service waits for a renewed lease.
 pub(crate) async fn wait_after_maintenance(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     release: Option<&str>,
@@ -149,7 +153,7 @@ pub(crate) async fn wait_after_maintenance(
 
 /// Like [`wait_after_maintenance`], but a timeout is always an error.
 pub(super) async fn until_ready_again(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     release: Option<&str>,
@@ -169,7 +173,7 @@ pub(super) async fn until_ready_again(
 ///
 /// Fails on timeout, unless the check is skipped.
 pub(crate) async fn wait_for_node(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -179,7 +183,7 @@ pub(crate) async fn wait_for_node(
 
 /// Like [`wait_for_node`], but a timeout is always an error.
 pub(crate) async fn until_ready(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -188,7 +192,7 @@ pub(crate) async fn until_ready(
 
 /// After an upgrade to `release`, the kubelet must have been replaced, too: the old one still reports the node as ready.
 async fn poll(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     (id, hosts): (HostId, &Hosts),
     release: Option<&str>,
     asks_mke: bool,
@@ -242,7 +246,7 @@ async fn poll(
 ///
 /// Fails on timeout, and if MKE cannot be asked.
 pub(crate) async fn wait_for_all(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
     ignored: &[String],
@@ -279,7 +283,7 @@ pub(crate) async fn wait_for_all(
 /// Returns why MKE has not reported a node as ready since `start`. If MKE cannot be asked, it has no
 /// objection.
 pub(crate) async fn objection(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     node: &str,
     start: Instant,
@@ -307,7 +311,7 @@ fn missing_part(seen: &MkeOnHost, needs_kubelet: bool, release: Option<&str>) ->
     }
 }
 
-fn warn_once(cx: &Context<MkeDomain>, why: &Failure) {
+fn warn_once(cx: &Context<ClusterDomain>, why: &Failure) {
     let shared = cx.run.cache::<Shared>();
     if !shared.has_warned.swap(true, Ordering::Relaxed) {
         let message = format!(
@@ -319,7 +323,7 @@ fn warn_once(cx: &Context<MkeDomain>, why: &Failure) {
 
 /// Returns the latest answer of MKE, and renews it if it has expired. Returns `None` for a list that
 /// was requested before `start`, because the node may have changed since.
-async fn list_since(cx: &Context<MkeDomain>, hosts: &Hosts, start: Instant) -> Option<Listing> {
+async fn list_since(cx: &Context<ClusterDomain>, hosts: &Hosts, start: Instant) -> Option<Listing> {
     let shared = cx.run.cache::<Shared>();
     let mut requests = shared.requests.lock().await;
     let asked = Instant::now();
@@ -343,7 +347,7 @@ async fn list_since(cx: &Context<MkeDomain>, hosts: &Hosts, start: Instant) -> O
     (latest.asked >= start).then_some(latest.listing)
 }
 
-async fn request(cx: &Context<MkeDomain>, hosts: &Hosts, api: &mut Option<Api>) -> Listing {
+async fn request(cx: &Context<ClusterDomain>, hosts: &Hosts, api: &mut Option<Api>) -> Listing {
     let mke = &cx.run.config.mke;
     Credentials::of(mke).map_err(|error| error.failure())?;
     let leader = hosts.cluster.leader;

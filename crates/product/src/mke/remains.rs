@@ -10,7 +10,7 @@ use crate::facts::Facts;
 use crate::mke::parts;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::tool::names::{MKE_CONFIG_PREFIX, MKE_PREFIX};
 
 /// Removes the services of MKE and its uninstaller, so that the swarm does not recreate containers.
@@ -35,7 +35,7 @@ pub(crate) const NAMES: [Resource; 2] = [
 ///
 /// Fails if a part remains on a manager. Failure to remove the services is a warning.
 pub(crate) async fn remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {

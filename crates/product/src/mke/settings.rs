@@ -14,7 +14,7 @@ use crate::mke::api::login::ErrorResponse;
 use crate::mke::api::session::{Session, SessionError};
 use crate::mke::api::{Answer, ca};
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::MKE_CONTROLLER;
 
 pub const PATH: &str = "/api/ucp/config-toml";
@@ -34,7 +34,7 @@ pub(crate) fn parse(answer: &Answer) -> Reply {
 
 /// Asks a manager for the settings. Pulls no image.
 pub(super) async fn read(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<Reply, Failure> {
@@ -71,7 +71,7 @@ impl ReadSettings {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for ReadSettings {
+impl Observe<ClusterDomain> for ReadSettings {
     fn id(&self) -> &'static str {
         "read-settings"
     }
@@ -86,7 +86,7 @@ impl Observe<MkeDomain> for ReadSettings {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

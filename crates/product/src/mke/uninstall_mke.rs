@@ -16,7 +16,7 @@ use crate::images::installer_image::InstallerImage;
 use crate::installer;
 use crate::installer::operation::Operation;
 use crate::mke::{parts, remains};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::{MKE, Tool};
 
 const UNINSTALL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -58,7 +58,7 @@ fn has_remains(facts: &Facts) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UninstallMke {
+impl Phase<ClusterDomain> for UninstallMke {
     type Change = Uninstall;
 
     fn id(&self) -> &'static str {
@@ -98,7 +98,7 @@ impl Phase<MkeDomain> for UninstallMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -139,7 +139,7 @@ pub(crate) fn removal(
 /// Runs the vendor's uninstaller, unless MKE is only partly installed. Its failure is a warning,
 /// because the caller removes what is left.
 pub(crate) async fn run_uninstaller(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Uninstall>,
     hosts: &mut Hosts,
     configs: Configs,

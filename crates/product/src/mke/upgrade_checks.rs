@@ -11,7 +11,7 @@ use crate::installer::operation::{FORCE_BACKUP, Operation};
 use crate::installer::{ask_with, help, stderr_contains};
 use crate::mke::worker_upgrade::{MANUAL, WorkerUpgrade};
 use crate::ports::FORCE_PORTS;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::tool::messages::{
     CONTAINER_NAME_IN_USE, MANUAL_UPGRADE_REFUSALS, MINIMUM_REFUSALS, PORT_REFUSALS, contains_any,
 };
@@ -33,7 +33,7 @@ pub(super) const ALL_OVERRIDES: &str =
 
 /// Runs the checks for `upgrade`, if its installer has them.
 pub(super) async fn run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     upgrade: &Operation,
     facts: &Facts,
@@ -112,7 +112,7 @@ async fn find(host: &Host, upgrade: &Operation) -> Result<Checks, Failure> {
 }
 
 fn refuse(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     failure: Failure,
     outcome: &str,

@@ -25,7 +25,7 @@ use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets}
 use crate::mke::upgrade_checks;
 use crate::mke::worker_upgrade::{self, MANUAL, WorkerUpgrade};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::unlisted_nodes::{about, unlisted};
 use crate::swarm::{health, nodes};
@@ -133,7 +133,7 @@ pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UpgradeMke {
+impl Phase<ClusterDomain> for UpgradeMke {
     type Change = Upgrade;
 
     fn id(&self) -> &'static str {
@@ -181,7 +181,7 @@ impl Phase<MkeDomain> for UpgradeMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Upgrade>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -209,7 +209,7 @@ pub(crate) fn predict(step: &Step<&Upgrade>, hosts: &mut Hosts) {
 
 /// Starts or attaches to the installer, and verifies that every manager runs the new release.
 pub(crate) async fn run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Upgrade>,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -247,7 +247,7 @@ pub(crate) async fn run(
 /// Runs the installer, unless it was killed after it had deployed the new agents. These complete
 /// the upgrade by themselves, and the installer would refuse to start again.
 async fn run_installer(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     operation: &Operation,
     facts: &mut Facts,
@@ -271,7 +271,7 @@ async fn run_installer(
 
 /// Removes the upgrade hold from unlisted workers, because no later phase covers them.
 async fn release_unlisted_workers(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -303,13 +303,13 @@ pub(crate) fn managers(hosts: &Hosts) -> Vec<HostId> {
 }
 
 async fn read_managers(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
 ) -> Result<Vec<(HostId, Facts)>, Failure> {
     let reads = managers(hosts).into_iter().map(|id| {
         let mut facts = hosts[id].facts.clone();
         async move {
-            MkeDomain::observe(cx, id, Aspect::Everything, &mut facts).await?;
+            ClusterDomain::observe(cx, id, Aspect::Everything, &mut facts).await?;
             Ok((id, facts))
         }
     });
@@ -318,7 +318,7 @@ async fn read_managers(
 
 /// Waits until every manager runs the new release, and stores the updated facts.
 async fn settle(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Upgrade>,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -359,7 +359,7 @@ async fn settle(
 /// Waits until every manager runs `release` again: the agents continue a rollback after the
 /// installer has exited. Returns the latest facts of the managers that responded.
 async fn wait_for_rollback(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     release: &str,
     hosts: &Hosts,
@@ -414,7 +414,7 @@ fn releases(hosts: &Hosts, seen: &BTreeMap<HostId, Facts>) -> String {
 
 /// Waits for the rollback, and adds each manager's release to the installer error.
 async fn explain_failure(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Upgrade>,
     hosts: &Hosts,
     has_changed: bool,

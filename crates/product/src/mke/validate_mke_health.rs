@@ -14,7 +14,7 @@ use crate::facts::{Facts, Health};
 use crate::mke::api::handshake;
 use crate::mke::certificates;
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health::report;
 use crate::tool::names::MKE_CONTROLLER;
 
@@ -44,7 +44,7 @@ impl fmt::Display for WaitForMke {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ValidateMkeHealth {
+impl Phase<ClusterDomain> for ValidateMkeHealth {
     type Change = WaitForMke;
 
     fn id(&self) -> &'static str {
@@ -103,7 +103,7 @@ impl Phase<MkeDomain> for ValidateMkeHealth {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WaitForMke>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -164,7 +164,7 @@ fn mark_healthy(hosts: &mut Hosts) {
 
 /// Pings every manager once. That sends no secret, so a certificate that cannot be verified is no
 /// reason to stop.
-async fn ping_all(cx: &Context<MkeDomain>, managers: &[HostId]) -> Result<Polled<()>, Failure> {
+async fn ping_all(cx: &Context<ClusterDomain>, managers: &[HostId]) -> Result<Polled<()>, Failure> {
     let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
         let host = cx.run.host(id)?;
         let port = cx.run.config.mke.controller_port();

@@ -8,7 +8,7 @@ use phase::{Context, Disruption, Failure, Need, Phase, Plan, Scope, Step, StepKi
 use serde::Serialize;
 
 use crate::mke::readiness;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::orphans;
 
@@ -31,7 +31,7 @@ impl fmt::Display for WaitForAllNodes {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ValidateMkeNodes {
+impl Phase<ClusterDomain> for ValidateMkeNodes {
     type Change = WaitForAllNodes;
 
     fn id(&self) -> &'static str {
@@ -79,7 +79,7 @@ impl Phase<MkeDomain> for ValidateMkeNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WaitForAllNodes>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -7,7 +7,7 @@ use phase::{Context, Disruption, Failure, Phase, Plan, Step, StepKind};
 use serde::Serialize;
 
 use crate::mke::readiness;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 pub struct WaitForNodes;
 
@@ -21,7 +21,7 @@ impl fmt::Display for WaitForNode {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for WaitForNodes {
+impl Phase<ClusterDomain> for WaitForNodes {
     type Change = WaitForNode;
 
     fn id(&self) -> &'static str {
@@ -49,7 +49,7 @@ impl Phase<MkeDomain> for WaitForNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&WaitForNode>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -11,7 +11,7 @@ use crate::check_id::CheckId;
 use crate::facts::{Facts, MkeOnHost};
 use crate::mke::readiness;
 use crate::run::failure::fail_with_all;
-use crate::run::{Aspect, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, ClusterDomain, Hosts, Run};
 
 /// With this flag, workers keep their MKE version until their hold label is removed.
 pub(crate) const MANUAL: &str = "--manual-worker-upgrade";
@@ -56,7 +56,7 @@ pub(crate) fn with_managers(hosts: &Hosts) -> Vec<HostId> {
 
 /// Waits until a released worker runs `release` and is ready.
 pub(crate) async fn wait(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     release: &str,
@@ -70,7 +70,7 @@ pub(crate) async fn wait(
 
 /// Waits for the workers of a plain upgrade whose step runs on `leader`, and stores their facts.
 pub(super) async fn wait_for_all(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &mut Hosts,
     release: &str,
@@ -125,7 +125,7 @@ pub(super) async fn wait_for_all(
 /// Like [`wait`], but only the release is required. All workers have already restarted, so a stop
 /// would protect none, and the next run would not repeat the other waits.
 async fn wait_with_warnings(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     release: &str,
@@ -150,7 +150,7 @@ async fn wait_with_warnings(
 
 /// Returns the facts that show `release`.
 async fn until_upgraded(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     release: &str,
@@ -181,7 +181,7 @@ async fn until_upgraded(
 }
 
 async fn until_handed_over(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     seen: &Facts,
     release: &str,
@@ -203,14 +203,14 @@ async fn until_handed_over(
 }
 
 async fn poll(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     known: &Facts,
     release: &str,
     problem: fn(&MkeOnHost, &str) -> Option<String>,
 ) -> Polled<Facts> {
     let mut seen = known.clone();
-    if let Err(failure) = MkeDomain::observe(cx, id, Aspect::Everything, &mut seen).await {
+    if let Err(failure) = ClusterDomain::observe(cx, id, Aspect::Everything, &mut seen).await {
         return Polled::failed(failure);
     }
     if !seen.engine_runs() {

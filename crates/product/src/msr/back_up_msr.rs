@@ -20,7 +20,7 @@ use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
 use crate::msr;
 use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 const BACK_UP: &str = include_str!("back_up.sh");
 pub(super) const ID: &str = "back-up-msr";
@@ -48,7 +48,7 @@ impl fmt::Display for BackUp {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for BackUpMsr {
+impl Phase<ClusterDomain> for BackUpMsr {
     type Change = BackUp;
 
     fn id(&self) -> &'static str {
@@ -98,7 +98,7 @@ impl Phase<MkeDomain> for BackUpMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -140,7 +140,7 @@ fn not_upgraded(failure: Failure) -> Failure {
 impl BackUpMsr {
     async fn take(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         change: &BackUp,
         hosts: &Hosts,

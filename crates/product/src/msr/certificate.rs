@@ -8,7 +8,7 @@ use crate::check_id::CheckId;
 use crate::facts::Certificate;
 use crate::mke::api::handshake::served_chain;
 use crate::msr;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::server_certificate::{ServerCertificate, decode};
 use crate::tool::MSR;
 
@@ -122,7 +122,7 @@ fn superseded(hosts: &Hosts) -> Option<Finding> {
 ///
 /// Fails on timeout, and names the host that serves a different certificate.
 pub(crate) async fn wait(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
     wanted: &Certificate,
@@ -160,7 +160,7 @@ pub(crate) fn record(hosts: &mut Hosts, wanted: &Certificate) {
 /// Returns whether all replicas serve `wanted`. Returns `false` if `wanted` is `None`, and fails if
 /// a host is not connected.
 pub(crate) async fn is_served(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     wanted: Option<&Certificate>,
 ) -> Result<bool, Failure> {
@@ -176,7 +176,7 @@ pub(crate) async fn is_served(
 
 /// Returns the issuers that each replica sends, or describes the first that does not serve `wanted`.
 async fn served_issuers(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     all: &[(HostId, u16)],
     wanted: &Certificate,
 ) -> Result<Result<Vec<Vec<Certificate>>, Failure>, Failure> {

@@ -13,7 +13,7 @@ use crate::facts::{Facts, Health, MsrProblem};
 use crate::msr::{
     self, back_up_msr, certificate, install_msr, reconfigure_msr, remove_msr_replicas,
 };
-use crate::run::{Hosts, Job, MkeDomain};
+use crate::run::{ClusterDomain, Hosts, Job};
 use crate::swarm::unlisted_nodes::removal;
 use crate::swarm::{LABEL_MSR, prune};
 use crate::tool::names::MSR_PREFIX;
@@ -45,7 +45,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 }
 
 /// Warns of a hardening rule with which, according to the vendor, MSR's installer cannot start containers.
-pub(crate) fn warn_of_scheduling(cx: &Context<MkeDomain>, plan: &PlanReport) {
+pub(crate) fn warn_of_scheduling(cx: &Context<ClusterDomain>, plan: &PlanReport) {
     const RULE: &str = "scheduling_configuration.enable_admin_ucp_scheduling = false";
     let runs_installer =
         |step: &PlannedStep| step.needs.contains(&Need::MsrLogin) || step.phase == back_up_msr::ID;

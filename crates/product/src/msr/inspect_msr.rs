@@ -15,7 +15,7 @@ use crate::facts::{Certificate, Facts, MsrProblem};
 use crate::installer::inventory::{self, Product};
 use crate::mke::api::handshake;
 use crate::msr::{self, Answer, certificate};
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::tool::names::MSR_DATABASE_VOLUME;
 
 /// Timeout for a newly started replica to respond.
@@ -29,7 +29,7 @@ pub struct InspectMsr {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectMsr {
+impl Observe<ClusterDomain> for InspectMsr {
     fn id(&self) -> &'static str {
         "inspect-msr"
     }
@@ -49,7 +49,7 @@ impl Observe<MkeDomain> for InspectMsr {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
@@ -96,7 +96,7 @@ impl Observe<MkeDomain> for InspectMsr {
 /// Waits until a replica returns the member list. While an installer is restarting the replicas,
 /// also waits until all members are healthy.
 async fn members(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     port: u16,
     limit: Duration,
@@ -125,7 +125,7 @@ async fn members(
 
 /// Returns the chain that a replica serves. Skipped if no certificate is configured.
 async fn served_certificate(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     port: u16,
 ) -> Result<Option<(Certificate, Vec<Certificate>)>, Failure> {

@@ -15,7 +15,7 @@ use crate::installer::operation::{Found, Operation};
 use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, certificate, new_replica};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::lineage_label;
 use crate::tool::MSR;
 
@@ -104,7 +104,7 @@ fn operation(hosts: &Hosts, node: &str, replica: Option<&str>) -> Option<Operati
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InstallMsr {
+impl Phase<ClusterDomain> for InstallMsr {
     type Change = Install;
 
     fn id(&self) -> &'static str {
@@ -179,7 +179,7 @@ impl Phase<MkeDomain> for InstallMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -203,7 +203,7 @@ impl Phase<MkeDomain> for InstallMsr {
 
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Install>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {

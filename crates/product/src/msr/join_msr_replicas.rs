@@ -15,7 +15,7 @@ use crate::installer::inventory;
 use crate::installer::inventory::Product;
 use crate::mke::readiness;
 use crate::msr::{self, ReplicaIdSequence, new_replica};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::names::MSR_REGISTRY;
 
 pub struct JoinMsrReplicas;
@@ -43,7 +43,7 @@ impl fmt::Display for Join {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for JoinMsrReplicas {
+impl Phase<ClusterDomain> for JoinMsrReplicas {
     type Change = Join;
 
     fn id(&self) -> &'static str {
@@ -112,7 +112,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -144,7 +144,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
     /// Removes the leftovers of a failed join, which would block the next attempt.
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -156,7 +156,7 @@ impl Phase<MkeDomain> for JoinMsrReplicas {
 /// Removes the containers and volumes of a replica that is no longer a member of MSR. Keeps the
 /// volume with its images: without shared storage, that is the only copy.
 async fn remove_former(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     former: &str,
     hosts: &Hosts,

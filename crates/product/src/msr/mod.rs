@@ -42,7 +42,7 @@ use crate::mke::api::ca::{self, cluster_ca};
 use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::msr::health::{last_error_line, no_password};
 use crate::run::failure::Classify as _;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
 
@@ -315,7 +315,7 @@ fn mke_address(hosts: &Hosts) -> String {
 
 /// Makes sure that a host has the installer of the installed `version`.
 pub(crate) async fn provide_installer(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     version: &str,
@@ -333,7 +333,7 @@ pub(crate) async fn provide_installer(
 ///
 /// Fails if the password or the CA is unknown, or if the installer fails.
 pub(crate) async fn operate(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
     operation: Option<Operation>,
@@ -362,7 +362,7 @@ pub(crate) async fn operate(
 
 /// Adds the administrator's credentials and MKE's CA to an operation.
 pub(crate) async fn with_login(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     operation: Option<Operation>,
 ) -> Result<Operation, Failure> {
@@ -385,7 +385,7 @@ pub(crate) async fn with_login(
 }
 
 /// Logs in to MKE with the installer's credentials, and returns the error if MKE rejects them.
-async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginError> {
+async fn rejected_login(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Option<LoginError> {
     let (username, password) = &login(&cx.run)?;
     let leader = hosts.cluster.leader?;
     let api = ca::client(cx, leader, hosts).await.ok()?;
@@ -401,7 +401,7 @@ async fn rejected_login(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<LoginE
 ///
 /// Fails on timeout, and names the unhealthy replica.
 pub(crate) async fn gate(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
@@ -430,7 +430,7 @@ pub(crate) fn record_members(hosts: &mut Hosts, members: &BTreeMap<String, bool>
 ///
 /// Fails on timeout, and names the unhealthy replica.
 pub(crate) async fn wait(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     all: &[(HostId, u16)],
 ) -> Result<BTreeMap<String, bool>, Failure> {
@@ -495,7 +495,7 @@ pub(crate) fn trouble(members: &BTreeMap<String, bool>) -> Option<String> {
 /// Like [`gate`], for a host whose engine was restarted. Does nothing if the host has no replica.
 /// Without credentials or the role `msr`, waits only until the host's replica responds to a ping.
 pub(crate) async fn gate_after_restart(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {

@@ -11,7 +11,7 @@ use crate::installer::inventory::Product;
 use crate::installer::operation::Operation;
 use crate::msr::{self, Answer};
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::tool::MSR;
 
 /// Timeout for querying the MSR member list after a failed attempt.
@@ -19,7 +19,7 @@ const MEMBERS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs `install` or `join` on a host, and waits until all replicas are healthy.
 pub(crate) async fn create(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &mut Hosts,
     operation: Option<Operation>,
@@ -39,7 +39,7 @@ pub(crate) async fn create(
 /// member of MSR. Returns whether anything was removed. For a join, `existing` is the host of the
 /// existing replica.
 pub(crate) async fn clean_up(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     existing: Option<HostId>,
     hosts: &Hosts,
@@ -85,7 +85,7 @@ pub(crate) fn replica_of(object: &Object) -> Option<&str> {
 
 /// Queries the replica on a host for the members of MSR.
 async fn members(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
 ) -> Result<BTreeSet<String>, Failure> {

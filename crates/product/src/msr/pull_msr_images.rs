@@ -14,7 +14,7 @@ use crate::images::{gets_msr_release, in_repository, needs_msr_images, parse_lis
 use crate::installer;
 use crate::msr;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MSR;
 
 /// Timeout for pulling all images on one host.
@@ -39,7 +39,7 @@ impl fmt::Display for PullImages {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for PullMsrImages {
+impl Phase<ClusterDomain> for PullMsrImages {
     type Change = PullImages;
 
     fn id(&self) -> &'static str {
@@ -83,7 +83,7 @@ impl Phase<MkeDomain> for PullMsrImages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&PullImages>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -134,7 +134,7 @@ impl Phase<MkeDomain> for PullMsrImages {
 
 /// Pulls only the images that the host does not have.
 async fn pull(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     images: &[String],

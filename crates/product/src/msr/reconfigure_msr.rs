@@ -16,7 +16,7 @@ use crate::installer::operation::Found;
 use crate::mke::install_mke_certificates;
 use crate::msr::{self, certificate};
 use crate::run::cluster::Mke;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MSR;
 
 pub struct ReconfigureMsr;
@@ -76,7 +76,7 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ReconfigureMsr {
+impl Phase<ClusterDomain> for ReconfigureMsr {
     type Change = Reconfigure;
 
     fn id(&self) -> &'static str {
@@ -141,7 +141,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Reconfigure>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -161,7 +161,7 @@ impl Phase<MkeDomain> for ReconfigureMsr {
 /// Starts or attaches to the installer, and waits until all replicas are healthy. Returns whether
 /// an installer from an earlier run was found.
 async fn reconfigure(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &Step<&Reconfigure>,
     hosts: &mut Hosts,
 ) -> Result<Found, Failure> {

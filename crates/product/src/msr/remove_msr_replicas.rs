@@ -15,7 +15,7 @@ use crate::check_id::CheckId;
 use crate::facts::{Facts, Node};
 use crate::msr::{self, Answer};
 use crate::run::failure::Classify as _;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::unlisted_nodes::{orphans, removal};
 use crate::swarm::{LABEL_MSR, prune};
 
@@ -183,7 +183,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RemoveMsrReplicas {
+impl Phase<ClusterDomain> for RemoveMsrReplicas {
     type Change = RemoveReplica;
 
     fn id(&self) -> &'static str {
@@ -261,7 +261,7 @@ impl Phase<MkeDomain> for RemoveMsrReplicas {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RemoveReplica>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -7,7 +7,7 @@ use phase::{Context, Disruption, Failure, LossKind, Need, Phase, Plan, Scope, St
 use serde::Serialize;
 
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 
 pub struct RepairMsr;
 
@@ -30,7 +30,7 @@ impl fmt::Display for Repair {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RepairMsr {
+impl Phase<ClusterDomain> for RepairMsr {
     type Change = Repair;
 
     fn id(&self) -> &'static str {
@@ -81,7 +81,7 @@ impl Phase<MkeDomain> for RepairMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Repair>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

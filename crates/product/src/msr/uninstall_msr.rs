@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::facts::MsrOnHost;
 use crate::run::failure::explain;
-use crate::run::{Aspect, Hosts, MkeDomain};
+use crate::run::{Aspect, ClusterDomain, Hosts};
 use crate::tool::MSR;
 
 pub struct UninstallMsr;
@@ -29,7 +29,7 @@ impl fmt::Display for Uninstall {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UninstallMsr {
+impl Phase<ClusterDomain> for UninstallMsr {
     type Change = Uninstall;
 
     fn id(&self) -> &'static str {
@@ -66,7 +66,7 @@ impl Phase<MkeDomain> for UninstallMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

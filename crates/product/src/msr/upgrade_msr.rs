@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::msr;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::MSR;
 
 pub struct UpgradeMsr;
@@ -28,7 +28,7 @@ impl fmt::Display for Upgrade {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for UpgradeMsr {
+impl Phase<ClusterDomain> for UpgradeMsr {
     type Change = Upgrade;
 
     fn id(&self) -> &'static str {
@@ -90,7 +90,7 @@ impl Phase<MkeDomain> for UpgradeMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Upgrade>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

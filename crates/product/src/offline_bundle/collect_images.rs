@@ -21,7 +21,7 @@ use crate::images::{in_repository, parse_listing, vendor_name};
 use crate::installer;
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::tool::{MKE, MSR, Tool};
 
 /// Timeout for pulling all images of one product.
@@ -67,7 +67,7 @@ fn machine(facts: &Facts) -> Option<String> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for CollectImages {
+impl Phase<ClusterDomain> for CollectImages {
     type Change = Collect;
 
     fn id(&self) -> &'static str {
@@ -103,7 +103,7 @@ impl Phase<MkeDomain> for CollectImages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Collect>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -141,7 +141,7 @@ async fn names(host: &Host) -> Result<BTreeSet<String>, Failure> {
 
 /// Collects the Linux images. Also lists the Windows images if any host can pull them.
 async fn collect(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     draft: &Mutex<BundleWriter>,
     id: HostId,
     hosts: &mut Hosts,
@@ -182,7 +182,7 @@ async fn collect(
 
 /// Collects the Windows images that the Linux host has listed.
 async fn collect_for_windows(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     draft: &Mutex<BundleWriter>,
     id: HostId,
     hosts: &Hosts,
@@ -213,7 +213,7 @@ fn has_login(run: &Run) -> bool {
 
 /// Runs a product's installer to list the required images.
 async fn list(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     (tool, image): (&Tool, &String),
@@ -234,7 +234,7 @@ async fn list(
 
 /// Pulls images, tags them with the names that the product expects, and adds them to the bundle.
 async fn take(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     draft: &Mutex<BundleWriter>,
     id: HostId,
     facts: &Facts,
@@ -269,7 +269,7 @@ async fn take(
 }
 
 /// Checks that suitable hosts are available to pull the images.
-impl Check<MkeDomain> for CollectImages {
+impl Check<ClusterDomain> for CollectImages {
     fn id(&self) -> &'static str {
         "validate-image-collector"
     }

@@ -18,7 +18,7 @@ use crate::engine::install_mcr::repository;
 use crate::engine::offers::{self, Interest};
 use crate::offline_bundle::member::add;
 use crate::run::failure::explain;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 pub struct CollectPackages(pub Arc<Mutex<BundleWriter>>);
 
@@ -37,7 +37,7 @@ impl fmt::Display for Collect {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for CollectPackages {
+impl Phase<ClusterDomain> for CollectPackages {
     type Change = Collect;
 
     fn id(&self) -> &'static str {
@@ -72,7 +72,7 @@ impl Phase<MkeDomain> for CollectPackages {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Collect>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -103,7 +103,7 @@ impl Phase<MkeDomain> for CollectPackages {
     /// Removes the downloads of a script that was killed before it could clean up.
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Collect>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
@@ -120,7 +120,7 @@ fn not_yet(system: &str) -> String {
 }
 
 /// Finds hosts whose packages cannot be collected.
-impl Check<MkeDomain> for CollectPackages {
+impl Check<ClusterDomain> for CollectPackages {
     fn id(&self) -> &'static str {
         "validate-collectors"
     }

@@ -8,7 +8,7 @@ use rig::Command;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::archive::offline_bundle::{ArchiveKind, BundleWriter};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 
 /// Idle timeout. Long, because a host sends nothing until it has downloaded everything.
@@ -17,7 +17,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(45 * 60);
 /// Adds the output of a command to the bundle. If the command or a write fails, the output is not
 /// included in the bundle.
 pub(crate) async fn add(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     draft: &Mutex<BundleWriter>,
     id: HostId,
     command: Command,

@@ -11,11 +11,11 @@ use crate::facts::Facts;
 use crate::images::{
     archive_gaps, availability, has_release, needs_msr_images, needs_new_images, read_images,
 };
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 
 pub struct ValidateBundle;
 
-impl Check<MkeDomain> for ValidateBundle {
+impl Check<ClusterDomain> for ValidateBundle {
     fn id(&self) -> &'static str {
         "validate-bundle"
     }

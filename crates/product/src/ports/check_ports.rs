@@ -19,7 +19,7 @@ use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::ports::{Closed, FORCE_PORTS, Participant, Tested, Untested, test_needs};
 use crate::run::failure::fail_with_all;
-use crate::run::{Cluster, Hosts, Job, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Job, Run};
 
 /// If hosts join, closed ports are retested for this period, so that a brief outage of a host that
 /// has just started is not mistaken for a firewall.
@@ -85,7 +85,7 @@ fn is_tested(run: &Run, id: HostId, facts: &Facts) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for CheckPorts {
+impl Phase<ClusterDomain> for CheckPorts {
     type Change = TestPorts;
 
     fn id(&self) -> &'static str {
@@ -148,7 +148,7 @@ impl Phase<MkeDomain> for CheckPorts {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&TestPorts>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -204,7 +204,7 @@ impl Phase<MkeDomain> for CheckPorts {
 
 /// Tests the ports of the hosts in `targets`.
 async fn test(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     targets: &BTreeSet<HostId>,
 ) -> Result<Tested, Failure> {
@@ -213,7 +213,7 @@ async fn test(
 
 /// Returns all hosts as participants. Hosts outside `tested` dial others, but are not tested.
 fn parties(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     tested: &BTreeSet<HostId>,
 ) -> Result<Vec<Participant>, Failure> {
@@ -230,7 +230,7 @@ fn parties(
 
 /// Retests hosts with closed ports, and returns the ports that remain closed.
 async fn stays_closed(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
     closed: Vec<Closed>,

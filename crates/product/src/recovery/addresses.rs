@@ -8,7 +8,7 @@ use rig::Command;
 use serde::Deserialize;
 
 use crate::facts::Facts;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::retry::run_with_retry;
 
 /// The addresses in the engine's `swarm/docker-state.json`. An empty one selects the default.
@@ -25,7 +25,7 @@ pub(crate) struct Addresses {
 
 impl Addresses {
     pub(crate) async fn read(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &Facts,
     ) -> Result<Self, Failure> {
@@ -45,7 +45,7 @@ impl Addresses {
 
     /// Drops the addresses that a new host lacks, with a warning. The configured swarm address is
     /// kept, because it may be translated by NAT.
-    pub(crate) fn drop_foreign(&mut self, cx: &Context<MkeDomain>, id: HostId, facts: &Facts) {
+    pub(crate) fn drop_foreign(&mut self, cx: &Context<ClusterDomain>, id: HostId, facts: &Facts) {
         let configured = cx.run.advertise_address(id, facts).parse().ok();
         let is_foreign = |ip: IpAddr| Some(ip) != configured && !own(facts).any(|own| own == ip);
         for (flag, address) in self.by_flag() {
@@ -83,7 +83,7 @@ pub(crate) fn own(facts: &Facts) -> impl Iterator<Item = IpAddr> {
     addresses.chain(everywhere.filter_map(|text| text.parse().ok()))
 }
 
-pub(crate) fn warn_dropped(cx: &Context<MkeDomain>, id: HostId, flag: &str, address: &str) {
+pub(crate) fn warn_dropped(cx: &Context<ClusterDomain>, id: HostId, flag: &str, address: &str) {
     let message = format!(
         "the backed-up manager used `{flag} {address}`, but this host lacks that address: using the default"
     );

@@ -19,7 +19,7 @@ use crate::recovery::validate_recovery::select;
 use crate::run::failure::explain_or;
 use crate::run::marker::Marker;
 use crate::run::situation::OldManagers;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::majority::Leaderless;
 use crate::swarm::majority::has_mke;
 use crate::swarm::markers::mark;
@@ -50,7 +50,7 @@ impl fmt::Display for Force {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ForceNewSwarm {
+impl Phase<ClusterDomain> for ForceNewSwarm {
     type Change = Force;
 
     fn id(&self) -> &'static str {
@@ -97,7 +97,7 @@ impl Phase<MkeDomain> for ForceNewSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Force>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -159,7 +159,7 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
 /// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,
 /// its join tokens and its objects. The node keeps `addresses`, with `advertise` as the default.
 pub(crate) async fn force_on(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     addresses: Addresses,
     advertise: &str,
@@ -188,7 +188,7 @@ pub(crate) async fn force_on(
 /// Records the removed managers on the leader's node, so that they are recognised if they return.
 /// Then removes their nodes: as long as a node exists, its engine may rejoin as a manager.
 pub(crate) async fn record_and_remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     removed: &[&str],

@@ -8,14 +8,14 @@ use rig::{Command, Effect};
 
 use crate::facts::Facts;
 use crate::run::retry::run_with_retry;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 const READ: &str = include_str!("read_raft_state.sh");
 
 pub(crate) struct InspectRaft;
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectRaft {
+impl Observe<ClusterDomain> for InspectRaft {
     fn id(&self) -> &'static str {
         "inspect-raft"
     }
@@ -30,7 +30,7 @@ impl Observe<MkeDomain> for InspectRaft {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

@@ -13,7 +13,7 @@ use crate::mke::api::ca;
 use crate::mke::api::login::ErrorResponse;
 use crate::mke::api::session::{Session, SessionError};
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 
 /// MKE already passes its health check, so Kubernetes has had time to start.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// Fails if MKE keeps answering with a server error, or not at all, unless the check is skipped.
 pub(super) async fn confirm(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -43,7 +43,7 @@ pub(super) async fn confirm(
     cx.enforce(manager, CheckId::MkeStore.failure(failure.or_hint(hint)))
 }
 
-async fn wait(cx: &Context<MkeDomain>, manager: HostId, hosts: &Hosts) -> Result<(), Failure> {
+async fn wait(cx: &Context<ClusterDomain>, manager: HostId, hosts: &Hosts) -> Result<(), Failure> {
     let api = ca::client(cx, manager, hosts).await?;
     let session = Session::try_new(&cx.run, api, manager)?;
     let ports = ports(&cx.run.config.mke);

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::facts::Facts;
 use crate::ports::reachable_from;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::majority::Leaderless;
 
 /// Timeout for all hosts together.
@@ -45,7 +45,7 @@ impl ProbeLostManagers {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for ProbeLostManagers {
+impl Observe<ClusterDomain> for ProbeLostManagers {
     fn id(&self) -> &'static str {
         "probe-lost-managers"
     }
@@ -60,7 +60,7 @@ impl Observe<MkeDomain> for ProbeLostManagers {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

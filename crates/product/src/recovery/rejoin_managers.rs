@@ -12,7 +12,7 @@ use crate::facts::MkeOnHost;
 use crate::mke::parts;
 use crate::recovery::wait_for_mke::has_healthy_mke;
 use crate::run::standing::Standing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
 use crate::swarm::{health, leave};
 use crate::tool::MKE;
@@ -40,7 +40,7 @@ fn stale_volumes() -> impl Iterator<Item = &'static str> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for LeaveOldSwarm {
+impl Phase<ClusterDomain> for LeaveOldSwarm {
     type Change = Discard;
 
     fn id(&self) -> &'static str {
@@ -94,7 +94,7 @@ impl Phase<MkeDomain> for LeaveOldSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Discard>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -115,7 +115,7 @@ pub(crate) struct RejoinManagers;
 const JOIN: JoinSwarm = JoinSwarm(Role::Manager);
 
 #[async_trait]
-impl Phase<MkeDomain> for RejoinManagers {
+impl Phase<ClusterDomain> for RejoinManagers {
     type Change = Join;
 
     fn id(&self) -> &'static str {
@@ -149,7 +149,7 @@ impl Phase<MkeDomain> for RejoinManagers {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -13,7 +13,7 @@ use crate::facts::SwarmState;
 use crate::recovery::evidence;
 use crate::run::lost::{hosts_named, named_hosts};
 use crate::run::situation::{Data, Swarm};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::checks::unloaded_state;
 use crate::swarm::majority::{Leaderless, node_of, stale_copy};
 use crate::swarm::unlisted_nodes::belongs_to;
@@ -21,7 +21,7 @@ use crate::swarm::unlisted_nodes::belongs_to;
 /// Holds the origin of the file in `--backup`, unless `--allow-foreign` accepts any.
 pub(crate) struct ValidateRecovery(pub(crate) Option<Origin>);
 
-impl Check<MkeDomain> for ValidateRecovery {
+impl Check<ClusterDomain> for ValidateRecovery {
     fn id(&self) -> &'static str {
         "validate-recovery"
     }

@@ -7,7 +7,7 @@ use phase::{Context, Failure, HostId, Polled};
 
 use crate::discovery::poll_facts;
 use crate::facts::Facts;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 
 /// The plan states this limit.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 ///
 /// Fails if the run is interrupted, or the queries fail permanently.
 pub(super) async fn wait_at_most(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     what: &str,
     problem: impl Fn(&Facts) -> Option<String>,

@@ -13,7 +13,7 @@ use crate::recovery::mke_store;
 use crate::recovery::wait::wait_at_most;
 use crate::run::marker::Marker;
 use crate::run::situation::{ForcedBy, Swarm};
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::majority::{current_managers, has_mke};
 use crate::swarm::markers::clear;
 
@@ -40,7 +40,7 @@ fn is_recovering(hosts: &Hosts) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for WaitForMke {
+impl Phase<ClusterDomain> for WaitForMke {
     type Change = Wait;
 
     fn id(&self) -> &'static str {
@@ -73,7 +73,7 @@ impl Phase<MkeDomain> for WaitForMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Wait>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::discovery::gather;
 use crate::facts::{Facts, NodeState, SwarmState};
 use crate::recovery::wait::wait_at_most;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 
 pub(crate) struct WaitForWorkers;
 
@@ -49,7 +49,7 @@ fn missing<'r>(run: &'r Run, workers: &[(HostId, &str)], leader: &Facts) -> Vec<
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for WaitForWorkers {
+impl Phase<ClusterDomain> for WaitForWorkers {
     type Change = Wait;
 
     fn id(&self) -> &'static str {
@@ -82,7 +82,7 @@ impl Phase<MkeDomain> for WaitForWorkers {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Wait>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

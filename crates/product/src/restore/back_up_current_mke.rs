@@ -8,7 +8,7 @@ use crate::archive::stored_backup::Reason;
 use crate::backup::back_up_mke::{BackUp, BackUpMke, unwaived};
 use crate::backup::store::Backups;
 use crate::facts::Health;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 #[derive(Clone)]
 pub(crate) struct BackUpCurrentMke(BackUpMke);
@@ -27,7 +27,7 @@ impl BackUpCurrentMke {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for BackUpCurrentMke {
+impl Phase<ClusterDomain> for BackUpCurrentMke {
     type Change = BackUp;
 
     fn id(&self) -> &'static str {
@@ -69,7 +69,7 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&BackUp>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -92,7 +92,7 @@ impl Phase<MkeDomain> for BackUpCurrentMke {
 }
 
 /// Checks that the backup can be stored. Unlike a broken MKE, this can be fixed before the restore.
-impl Check<MkeDomain> for BackUpCurrentMke {
+impl Check<ClusterDomain> for BackUpCurrentMke {
     fn id(&self) -> &'static str {
         Check::id(&self.0)
     }

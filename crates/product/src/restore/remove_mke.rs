@@ -10,7 +10,7 @@ use crate::mke::parts;
 use crate::mke::uninstall_mke::{Configs, Uninstall, UninstallMke, removal, run_uninstaller};
 use crate::mke::upgrade_mke::managers;
 use crate::restore::restore_mke::is_under_way;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health::observed;
 use crate::swarm::markers::mark;
 
@@ -32,7 +32,7 @@ fn loss(created: Option<i64>, now: i64) -> String {
 struct PlannedAt(std::sync::OnceLock<i64>);
 
 #[async_trait]
-impl Phase<MkeDomain> for RemoveMke {
+impl Phase<ClusterDomain> for RemoveMke {
     type Change = Uninstall;
 
     fn id(&self) -> &'static str {
@@ -79,7 +79,7 @@ impl Phase<MkeDomain> for RemoveMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Uninstall>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

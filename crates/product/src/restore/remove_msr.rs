@@ -15,7 +15,7 @@ use crate::facts::{MsrOnHost, Object};
 use crate::installer::inventory::{self, Product};
 use crate::msr::{self, new_replica};
 use crate::run::marker::Marker;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::markers::mark;
 use crate::tool::MSR;
 use crate::tool::names::MSR_METADATA_VOLUMES;
@@ -32,7 +32,7 @@ impl fmt::Display for Remove {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RemoveMsr {
+impl Phase<ClusterDomain> for RemoveMsr {
     type Change = Remove;
 
     fn id(&self) -> &'static str {
@@ -68,7 +68,7 @@ impl Phase<MkeDomain> for RemoveMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Remove>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

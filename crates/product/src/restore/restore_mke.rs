@@ -21,7 +21,7 @@ use crate::mke::install_mke::settle;
 use crate::mke::upgrade_mke::managers;
 use crate::restore::read;
 use crate::run::marker::Marker;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::health::observed;
 use crate::swarm::lineage_label;
 use crate::swarm::markers::{clear, close_downtimes, mark};
@@ -104,7 +104,7 @@ pub(super) fn is_under_way(hosts: &Hosts, backup: &VerifiedBackup) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RestoreMke {
+impl Phase<ClusterDomain> for RestoreMke {
     type Change = Restore;
 
     fn id(&self) -> &'static str {
@@ -152,7 +152,7 @@ impl Phase<MkeDomain> for RestoreMke {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Restore>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

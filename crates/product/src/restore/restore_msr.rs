@@ -24,7 +24,7 @@ use crate::mke::readiness;
 use crate::msr;
 use crate::restore::read;
 use crate::run::marker::Marker;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::lineage_label;
 use crate::swarm::markers::{clear, mark};
 
@@ -64,7 +64,7 @@ impl fmt::Display for Restore {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RestoreMsr {
+impl Phase<ClusterDomain> for RestoreMsr {
     type Change = Restore;
 
     fn id(&self) -> &'static str {
@@ -120,7 +120,7 @@ impl Phase<MkeDomain> for RestoreMsr {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Restore>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -23,7 +23,7 @@ use crate::restore::read;
 use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::restore::validate_restore::restores_swarm;
 use crate::run::situation::OldManagers;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::markers::mark;
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
@@ -116,7 +116,7 @@ fn other_engine(backup: &VerifiedBackup, version: Option<&str>) -> Option<(Strin
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RestoreSwarm {
+impl Phase<ClusterDomain> for RestoreSwarm {
     type Change = Restore;
 
     fn id(&self) -> &'static str {
@@ -171,7 +171,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Restore>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -185,7 +185,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
             // This swarm may have the data of MKE, and the marker would skip its backup.
             Restore::Finish => facts.clone(),
         };
-        let host = HostState::<MkeDomain>::observed(facts);
+        let host = HostState::<ClusterDomain>::observed(facts);
         let old = OldManagers::of(std::iter::once((id, &host))).with_listed(&host.facts.nodes);
         record_and_remove(cx, id, &host.facts, &old.ids()).await
     }
@@ -193,7 +193,7 @@ impl Phase<MkeDomain> for RestoreSwarm {
 
 /// Makes the host the only manager of the backed-up swarm, and returns its facts once it leads.
 async fn load_and_force(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     backup: &VerifiedBackup,
@@ -209,7 +209,7 @@ async fn load_and_force(
 }
 
 async fn unpack(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     backup: &VerifiedBackup,
@@ -237,7 +237,7 @@ async fn unpack(
 }
 
 /// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.
-async fn wait_until_loaded(cx: &Context<MkeDomain>, id: HostId) -> Result<(), Failure> {
+async fn wait_until_loaded(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     let what = "the engine to load the state of the swarm";
     poll_facts(cx, id, what, LOAD_TIMEOUT, |facts| async move {
         let swarm = facts.swarm;

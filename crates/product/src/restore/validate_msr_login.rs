@@ -13,7 +13,7 @@ use crate::mke::api::login::{Credentials, verify};
 use crate::msr::{self, health::no_password};
 use crate::restore::remove_msr::hosts_with_parts;
 use crate::run::failure::Classify as _;
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -29,7 +29,7 @@ impl fmt::Display for TestLogin {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for ValidateMsrLogin {
+impl Phase<ClusterDomain> for ValidateMsrLogin {
     type Change = TestLogin;
 
     fn id(&self) -> &'static str {
@@ -57,7 +57,7 @@ impl Phase<MkeDomain> for ValidateMsrLogin {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&TestLogin>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

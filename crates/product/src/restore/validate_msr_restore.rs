@@ -11,14 +11,14 @@ use crate::msr;
 use crate::restore::restore_msr::original_host;
 use crate::restore::validate_backup::unlisted_part;
 use crate::restore::validate_restore::{OTHER_ENGINE_HINT, running_installer};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::LABEL_MSR;
 use crate::tool::MSR;
 use crate::tool::names::MSR_REGISTRY;
 
 pub(crate) struct ValidateMsrRestore(pub(crate) VerifiedBackup);
 
-impl Check<MkeDomain> for ValidateMsrRestore {
+impl Check<ClusterDomain> for ValidateMsrRestore {
     fn id(&self) -> &'static str {
         "validate-msr-restore"
     }

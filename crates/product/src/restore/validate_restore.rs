@@ -15,7 +15,7 @@ use crate::mke::hops;
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm;
 use crate::restore::validate_backup::{origin, release, repeated};
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::{orphans, removal, unfit_engine};
 use crate::tool::{LABEL_OPERATION, MKE, Tool};
@@ -24,7 +24,7 @@ pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: r
 
 pub(crate) struct ValidateRestore(pub(crate) VerifiedBackup);
 
-impl Check<MkeDomain> for ValidateRestore {
+impl Check<ClusterDomain> for ValidateRestore {
     fn id(&self) -> &'static str {
         "validate-restore"
     }

@@ -3,22 +3,22 @@
 use async_trait::async_trait;
 use phase::{Closing, Context, Failure, HostId, HostState};
 
-use crate::run::domain::MkeDomain;
+use crate::run::domain::ClusterDomain;
 use crate::run::failure::explain;
 
 pub struct CloseConnection;
 
 #[async_trait]
-impl Closing<MkeDomain> for CloseConnection {
+impl Closing<ClusterDomain> for CloseConnection {
     fn id(&self) -> &'static str {
         "close-connection"
     }
 
     async fn close(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
-        state: &HostState<MkeDomain>,
+        state: &HostState<ClusterDomain>,
     ) -> Result<(), Failure> {
         if !state.notes.logged_in {
             return Ok(());

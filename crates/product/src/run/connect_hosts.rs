@@ -8,7 +8,7 @@ use phase::{Context, Domain as _, Failure, HostId, Observe};
 
 use crate::facts::Facts;
 use crate::run::connect::Connecting;
-use crate::run::domain::MkeDomain;
+use crate::run::domain::ClusterDomain;
 use crate::run::lock;
 
 /// How long connection attempts are repeated for a host that the run does not need.
@@ -17,7 +17,7 @@ const OPTIONAL_DEADLINE: Duration = Duration::from_secs(10);
 pub struct Connect(pub Arc<Connecting>);
 
 #[async_trait]
-impl Observe<MkeDomain> for Connect {
+impl Observe<ClusterDomain> for Connect {
     fn id(&self) -> &'static str {
         "connect"
     }
@@ -32,13 +32,13 @@ impl Observe<MkeDomain> for Connect {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         _facts: &mut Facts,
     ) -> Result<(), Failure> {
         let mut connecting = Connecting::clone(&self.0);
         // A plan is still useful without some of the workers.
-        let is_dispensable = connecting.dry_run && MkeDomain::may_be_excluded(&cx.run, id);
+        let is_dispensable = connecting.dry_run && ClusterDomain::may_be_excluded(&cx.run, id);
         let is_optional = cx.run.inputs.optional.contains(&id);
         if is_optional && cx.run.is_manager(id) && !cx.run.lost_managers().is_empty() {
             cx.progress(id, "waiting for one login attempt: the manager may be lost");

@@ -1,10 +1,10 @@
 //! The product-specific types that the phase manager is instantiated with.
 
-/// The product: MCR, MKE and MSR.
-pub struct MkeDomain;
+/// A swarm and its engines, with or without MKE and MSR.
+pub struct ClusterDomain;
 
 /// The hosts in the scope of a phase, with their facts.
-pub type Hosts = phase::Hosts<MkeDomain>;
+pub type Hosts = phase::Hosts<ClusterDomain>;
 
 /// A part of the facts that a step can change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

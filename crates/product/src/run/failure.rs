@@ -6,7 +6,7 @@ use phase::failure::FailedCommand;
 use phase::{Context, Event, Failure, HostId, Persistence, Polled};
 use rig::{CommandError, ConnectionError};
 
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 
 const STDERR_LINES: usize = 20;
 
@@ -117,7 +117,7 @@ pub(crate) fn with_stderr(failure: &Failure) -> String {
 
 /// Fails a step if there are any `failures`. It can return only one, so the others become events.
 pub(crate) fn fail_with_all(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     mut failures: Vec<Failure>,
 ) -> Result<(), Failure> {
     let last = failures.pop();
@@ -129,7 +129,7 @@ pub(crate) fn fail_with_all(
 }
 
 /// Logs why a run continues without knowing `subject`.
-pub(crate) fn log_unknown(cx: &Context<MkeDomain>, host: HostId, subject: &str, cause: &str) {
+pub(crate) fn log_unknown(cx: &Context<ClusterDomain>, host: HostId, subject: &str, cause: &str) {
     cx.emit(Event::FactGathered {
         host: Some(cx.run.name(host).to_owned()),
         fact: "unknown".to_owned(),

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::Facts;
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 
 /// Arguments: the record, its run id, `break` or `keep`, the seconds after which a lock is stale,
 /// and optionally the id of a run that has ended. Prints `ours <last run>` or `held <age> <record>`.
@@ -235,7 +235,7 @@ struct Reboots {
 
 /// Awaits the `reboot` of a host. If the host is a manager, then acquires the lock on it again.
 pub(crate) async fn across_reboot(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     reboot: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {

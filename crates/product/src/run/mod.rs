@@ -43,7 +43,7 @@ use crate::run::standing::Unread;
 pub use configurer::docker::RegistryLogin;
 
 pub use self::cluster::Cluster;
-pub use self::domain::{Aspect, Hosts, MkeDomain};
+pub use self::domain::{Aspect, ClusterDomain, Hosts};
 pub use self::inputs::{Clock, DrainSettings, RunInputs};
 pub use self::job::{ApplyJob, Job, RestoreJob, RollJob};
 

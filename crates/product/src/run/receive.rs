@@ -9,7 +9,7 @@ use rig::attached::Attached;
 use rig::{Command, ExitStatus};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-use crate::run::domain::MkeDomain;
+use crate::run::domain::ClusterDomain;
 use crate::run::failure::{explain, last_lines};
 
 const CHUNK_SIZE: usize = 256 << 10;
@@ -55,7 +55,7 @@ impl FinishedCommand {
 /// Fails if the connection is lost, the idle timeout expires, the sink fails, or the run is
 /// interrupted.
 pub(crate) async fn receive(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     command: Command,
     transfer: &Transfer<'_>,
@@ -67,7 +67,7 @@ pub(crate) async fn receive(
 /// Like [`receive`], but continues after the first Ctrl-C. If the run is then forced to quit, a warning says
 /// what that `leaves` on the host.
 pub(crate) async fn receive_to_end(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     command: Command,
     transfer: &Transfer<'_>,
@@ -87,7 +87,7 @@ pub(crate) async fn receive_to_end(
 
 /// A forced stop drops the running steps, so only a destructor can report on them.
 struct QuitWarning<'a> {
-    cx: &'a Context<MkeDomain>,
+    cx: &'a Context<ClusterDomain>,
     id: HostId,
     message: Option<String>,
 }
@@ -102,7 +102,7 @@ impl Drop for QuitWarning<'_> {
 
 async fn receive_until(
     stop: &Stop,
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     command: Command,
     transfer: &Transfer<'_>,
@@ -131,7 +131,7 @@ async fn receive_until(
 
 async fn copy(
     stop: &Stop,
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     source: &mut (dyn AsyncRead + Send + Unpin),
     transfer: &Transfer<'_>,

@@ -6,7 +6,7 @@ use phase::{Context, Domain, Event, Failure, HostId};
 use rig::retry::Backoff;
 use rig::{Command, Output};
 
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 use crate::tool::messages::{TEMPORARY_ERRORS, contains_any};
 
@@ -56,7 +56,7 @@ fn error_lines(failure: &Failure) -> impl DoubleEndedIterator<Item = &String> {
 /// Runs an idempotent docker command, and retries temporary failures. `failed` is the failure
 /// message.
 pub async fn run_with_retry(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     failed: &str,
     command: Command,

@@ -22,7 +22,7 @@ use crate::facts::etcd::{QUOTA, Reading};
 use crate::facts::{Facts, Health};
 use crate::mke::etcd::{self, Etcd, Member, alarm_hint};
 use crate::run::failure::log_unknown;
-use crate::run::{Hosts, Job, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Job, Run};
 
 /// Time for an election, or for MKE to add or remove a member.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -185,7 +185,7 @@ impl InspectEtcd {
 }
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectEtcd {
+impl Observe<ClusterDomain> for InspectEtcd {
     fn id(&self) -> &'static str {
         "inspect-etcd"
     }
@@ -200,7 +200,7 @@ impl Observe<MkeDomain> for InspectEtcd {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {
@@ -210,7 +210,7 @@ impl Observe<MkeDomain> for InspectEtcd {
 }
 
 /// Reads etcd without its quota, and logs why an answer is missing.
-async fn read(cx: &Context<MkeDomain>, id: HostId) -> Reading {
+async fn read(cx: &Context<ClusterDomain>, id: HostId) -> Reading {
     let reading = etcd::read(&cx.run, id, "").await;
     if let Some((subject, cause)) = reading.unknown()
         && subject != QUOTA
@@ -222,11 +222,11 @@ async fn read(cx: &Context<MkeDomain>, id: HostId) -> Reading {
 
 /// Adds the rule to the admission of a sequence of steps.
 pub(crate) async fn admit(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     steps: &[AnyStep],
     hosts: &Hosts,
-    inner: Box<dyn Admission<MkeDomain>>,
-) -> Result<Box<dyn Admission<MkeDomain>>, Failure> {
+    inner: Box<dyn Admission<ClusterDomain>>,
+) -> Result<Box<dyn Admission<ClusterDomain>>, Failure> {
     let is_skipped = cx.run.skips(CheckId::Etcd);
     let subjects = Vec::from_iter(
         steps
@@ -267,7 +267,7 @@ enum Silence {
 }
 
 struct Guard {
-    inner: Box<dyn Admission<MkeDomain>>,
+    inner: Box<dyn Admission<ClusterDomain>>,
     hosts: Hosts,
     /// The number of remaining steps with a subject. A command may stop the engine before a reboot.
     steps_left: usize,
@@ -279,7 +279,7 @@ struct Guard {
 
 impl Guard {
     /// Fails with the cause on `host` if no member answers.
-    async fn read(&self, cx: &Context<MkeDomain>, host: HostId) -> Result<Etcd, Failure> {
+    async fn read(&self, cx: &Context<ClusterDomain>, host: HostId) -> Result<Etcd, Failure> {
         let ask = |id| async move { (id, read(cx, id).await) };
         let readings = join_all(cx.run.managers().into_iter().map(ask)).await;
         Etcd::in_cluster(
@@ -300,7 +300,7 @@ impl Guard {
     /// Polls etcd until `problem` returns no message and hint. Returns `None` if its state is unknown.
     async fn wait(
         &self,
-        (cx, host): (&Context<MkeDomain>, HostId),
+        (cx, host): (&Context<ClusterDomain>, HostId),
         timeout: Duration,
         silence: Silence,
         problem: impl Fn(&Etcd) -> Option<(String, String)>,
@@ -334,7 +334,7 @@ impl Guard {
 
     async fn require(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         subject: Subject<'_>,
     ) -> Result<(), Failure> {
@@ -380,7 +380,7 @@ impl Guard {
     /// Waits until the members that were up before a step are up again.
     async fn wait_for_members(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &AnyStep,
     ) -> Result<(), Failure> {
         let absence = |etcd: &Etcd| self.absence(etcd, |member| self.awaited.contains(&member.id));
@@ -422,14 +422,14 @@ impl Guard {
 }
 
 #[async_trait]
-impl Admission<MkeDomain> for Guard {
+impl Admission<ClusterDomain> for Guard {
     fn successor(&self) -> Option<HostId> {
         self.inner.successor()
     }
 
     async fn before(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &AnyStep,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
@@ -455,7 +455,7 @@ impl Admission<MkeDomain> for Guard {
         self.inner.before(cx, step, hosts).await
     }
 
-    async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
+    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
         if self.steps_left == 0 && !self.awaited.is_empty() {
             self.wait_for_members(cx, step).await?;
             self.awaited.clear();

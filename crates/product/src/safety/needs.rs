@@ -17,7 +17,7 @@ use crate::mke::api::login::{Credentials, LoginError, verify};
 use crate::mke::api::session::Session;
 use crate::msr;
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::tool::names::MKE_CONTROLLER;
 
 /// Timeout for each check. Short, because the manager responded during discovery.
@@ -35,7 +35,7 @@ struct Needs {
 
 /// Returns the client for Kubernetes, if the plan needs one and the checks have run.
 pub(crate) async fn check(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     plan: &PlanReport,
 ) -> Result<Option<Kubernetes>, Failure> {
@@ -54,7 +54,7 @@ pub(crate) async fn check(
 }
 
 async fn check_on(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     hosts: &Hosts,
     plan: &PlanReport,
@@ -163,14 +163,14 @@ fn drains(hosts: &Hosts, plan: &PlanReport, manager: HostId) -> Vec<(drain::Node
 }
 
 /// The plan may be the repair of what prevents the check, so this is not an error.
-fn warn_unchecked(cx: &Context<MkeDomain>, cause: &str) {
+fn warn_unchecked(cx: &Context<ClusterDomain>, cause: &str) {
     let message = format!("cannot check the login to MKE before the first change: {cause}");
     cx.warn_of(CheckId::MkeLogin.as_str(), None, message, None);
 }
 
 /// Waits until MKE accepts or rejects a login, and returns that result.
 async fn wait_for_login<F: Future<Output = Result<(), LoginError>>>(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     login: impl Fn() -> F,
 ) -> Result<Result<(), LoginError>, Failure> {

@@ -26,7 +26,7 @@ use crate::msr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::recovery::evidence;
 use crate::recovery::probe_lost_managers::ProbeLostManagers;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::safety::may_run_manager;
 use crate::safety::quorum::Quorum;
 use crate::swarm::prune;
@@ -204,7 +204,7 @@ pub(crate) fn probes(
     start: &Hosts,
     plan: &PlanReport,
     end: &Hosts,
-) -> Vec<Box<dyn Observe<MkeDomain>>> {
+) -> Vec<Box<dyn Observe<ClusterDomain>>> {
     let subjects = subjects(start, plan);
     let of = |precondition| subjects.get(&precondition).into_iter().flatten().copied();
     let settings = |id: HostId| (id, end[id].facts.files.texts.daemon_json.clone());

@@ -8,13 +8,13 @@ use phase::failure::chain;
 use phase::{ConcurrencyClass, Context, Failure, HostId, Observe};
 
 use crate::facts::Facts;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::support_bundle::{SupportBundle, directory_of};
 
 pub struct CollectLogs(pub Arc<SupportBundle>);
 
 #[async_trait]
-impl Observe<MkeDomain> for CollectLogs {
+impl Observe<ClusterDomain> for CollectLogs {
     fn id(&self) -> &'static str {
         "collect-logs"
     }
@@ -29,7 +29,7 @@ impl Observe<MkeDomain> for CollectLogs {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

@@ -17,7 +17,7 @@ use crate::facts::Health;
 use crate::run::cluster::Mke;
 use crate::run::failure::Classify as _;
 use crate::run::standing::Standing;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::MKE_PROXY;
 
 /// Number of consecutive rounds in which all managers must be healthy.
@@ -44,7 +44,7 @@ const GATE_TIMEOUT: Duration = Duration::from_secs(600);
 ///
 /// Fails on timeout, with the name and the last response of an unhealthy manager.
 pub async fn gate(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     disturbed: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -54,7 +54,7 @@ pub async fn gate(
 /// Waits until the swarm responds on every manager after a join. Nothing was restarted, so one
 /// successful round is enough. `validate-mke-health` waits for MKE after all managers have joined.
 pub async fn gate_after_join(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     joined: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -64,7 +64,7 @@ pub async fn gate_after_join(
 /// Like [`gate`], but for changes that MKE applies after a few seconds. Until then the manager
 /// still appears healthy, so the gate waits longer before the next manager is changed.
 pub async fn gate_with_delay(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     disturbed: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -72,14 +72,14 @@ pub async fn gate_with_delay(
 }
 
 /// Returns the controller port, if MKE is installed.
-fn mke_port(cx: &Context<MkeDomain>, hosts: &Hosts) -> Option<u16> {
+fn mke_port(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Option<u16> {
     let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
     is_installed.then(|| cx.run.config.mke.controller_port())
 }
 
 /// Runs an operation that interrupts MKE, reporting each manager's health while it runs.
 pub(crate) async fn observed<T>(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     managers: &[HostId],
     work: impl Future<Output = T>,
 ) -> T {
@@ -109,7 +109,7 @@ pub(crate) async fn observed<T>(
 struct HealthReports(Mutex<BTreeMap<HostId, String>>);
 
 impl HealthReports {
-    fn report(&self, cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
+    fn report(&self, cx: &Context<ClusterDomain>, manager: HostId, answer: &str) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.get(&manager).is_some_and(|known| known == answer) {
             return;
@@ -120,7 +120,7 @@ impl HealthReports {
 }
 
 /// Emits an event with the health of an MKE manager. `answer` is `well` or the problem.
-pub(crate) fn report(cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
+pub(crate) fn report(cx: &Context<ClusterDomain>, manager: HostId, answer: &str) {
     cx.emit(Event::FactGathered {
         host: Some(cx.roster.name(manager).to_owned()),
         fact: "manager".to_owned(),
@@ -129,7 +129,7 @@ pub(crate) fn report(cx: &Context<MkeDomain>, manager: HostId, answer: &str) {
 }
 
 async fn pass(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     disturbed: HostId,
     hosts: &Hosts,
     mke_port: Option<u16>,
@@ -184,7 +184,7 @@ async fn pass(
 
 /// Probes every manager once, each with its port of MKE.
 async fn round(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     managers: &[(HostId, Option<u16>)],
     reports: &HealthReports,
 ) -> Result<Polled<()>, Failure> {
@@ -245,7 +245,7 @@ pub(crate) fn health_of(answer: &str) -> Health {
 }
 
 /// Returns the container id of `ucp-proxy` on a host. It changes with every upgrade and rollback.
-pub(crate) async fn proxy_id(cx: &Context<MkeDomain>, host: HostId) -> Option<String> {
+pub(crate) async fn proxy_id(cx: &Context<ClusterDomain>, host: HostId) -> Option<String> {
     let command = Command::read("docker")
         .args([
             "inspect",

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::facts::SwarmState;
 use crate::images::sharing::Sharing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm;
 
 pub struct InitSwarm;
@@ -42,7 +42,7 @@ impl fmt::Display for InitSwarmOnLeader {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for InitSwarm {
+impl Phase<ClusterDomain> for InitSwarm {
     type Change = InitSwarmOnLeader;
 
     fn id(&self) -> &'static str {
@@ -95,7 +95,7 @@ impl Phase<MkeDomain> for InitSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&InitSwarmOnLeader>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -119,13 +119,13 @@ impl Phase<MkeDomain> for InitSwarm {
     /// swarm and skip the remaining commands.
     async fn clean_up(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&InitSwarmOnLeader>,
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         let facts = &mut hosts[step.host].facts;
         let platform = facts.platform()?;
-        MkeDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
+        ClusterDomain::observe(cx, step.host, Aspect::Everything, facts).await?;
         // Keep a swarm that has other nodes: the host may have joined it after the plan was made.
         if facts.nodes.len() != 1 {
             return Ok(false);

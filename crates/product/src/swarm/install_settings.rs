@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::check_id::CheckId;
 use crate::facts::{MkeInputs, Node};
-use crate::run::{Hosts, Job, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Job, Run};
 use crate::swarm::markers;
 
 /// The label value with which an administrator confirms that the cluster has the configured value.
@@ -320,7 +320,7 @@ pub(crate) fn notices(hosts: &Hosts) -> Vec<String> {
 
 /// Records the values that MKE has confirmed, so that a later edit in the web interface does
 /// not bring the warning back. This is bookkeeping, and no drift.
-pub(crate) async fn update_records(cx: &Context<MkeDomain>, hosts: &Hosts) {
+pub(crate) async fn update_records(cx: &Context<ClusterDomain>, hosts: &Hosts) {
     let asked = hosts
         .facts()
         .filter_map(|(id, facts)| Some((id, facts, facts.probed.mke_inputs?)));

@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use crate::facts::{Facts, SwarmState};
 use crate::images::sharing::Sharing;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::{JoinRequest, health, join, join_tokens, leave};
 
 pub struct JoinSwarm(pub Role);
@@ -48,7 +48,7 @@ fn is_stuck(facts: &Facts) -> bool {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for JoinSwarm {
+impl Phase<ClusterDomain> for JoinSwarm {
     type Change = Join;
 
     fn id(&self) -> &'static str {
@@ -122,7 +122,7 @@ impl Phase<MkeDomain> for JoinSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Join>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::facts::{LABEL_CONFIGURED, Node};
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR, health, install_settings, msr_ucp_url, nodes};
@@ -210,7 +210,7 @@ fn with_names(present: &str, wanted: &[String]) -> Option<String> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for LabelNodes {
+impl Phase<ClusterDomain> for LabelNodes {
     type Change = SetLabels;
 
     fn id(&self) -> &'static str {
@@ -287,7 +287,7 @@ impl Phase<MkeDomain> for LabelNodes {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&SetLabels>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::facts::{Facts, NodeState};
 use crate::run::retry::run_with_retry;
-use crate::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::unlisted_nodes::unlisted_nodes;
 use crate::swarm::{LABEL_MSR, leave};
 
@@ -59,7 +59,7 @@ fn unlisted_loss(hosts: &Hosts) -> Option<String> {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for LeaveSwarm {
+impl Phase<ClusterDomain> for LeaveSwarm {
     type Change = Leave;
 
     fn id(&self) -> &'static str {
@@ -131,7 +131,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Leave>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
@@ -147,7 +147,7 @@ impl Phase<MkeDomain> for LeaveSwarm {
 /// Removes the files that `docker swarm leave` removes. The engine refuses to leave a swarm that it
 /// has not loaded, and the next engine on this host would load it again.
 async fn remove_unloaded_state(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
 ) -> Result<(), Failure> {

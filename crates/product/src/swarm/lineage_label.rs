@@ -6,13 +6,13 @@ use crate::archive::stored_backup::Lineage;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::LABEL;
 use crate::facts::Facts;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{cluster_name, nodes};
 
 /// Labels every manager that the `facts` of `manager` list.
 pub(crate) async fn record(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     facts: &Facts,
     lineage: &Lineage,
@@ -27,7 +27,7 @@ pub(crate) async fn record(
 /// Records that an empty product is about to be installed in a cluster with a past, so that its
 /// backups are never taken for those of the earlier one. A first install writes nothing.
 pub(crate) async fn record_install(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     next: impl FnOnce(&Catalogue<'_>) -> Lineage,
 ) -> Result<(), Failure> {

@@ -3,14 +3,14 @@
 use phase::{Context, Failure, HostId};
 
 use crate::facts::{Facts, LABEL_DOWNTIME};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::marker::Marker;
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
 /// Sets labels on the node of the host that has these facts.
 pub(crate) async fn mark(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     facts: &Facts,
     labels: &[(&str, &str)],
@@ -23,7 +23,7 @@ pub(crate) async fn mark(
 /// Clears markers on all nodes that the facts of a manager list. These must be fresh: the labels
 /// may have been set by this run, or on a node that is no longer in the configuration.
 pub(crate) async fn clear(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     facts: &Facts,
     markers: &[Marker],
@@ -44,7 +44,7 @@ pub(crate) async fn clear(
 
 /// Closes the records of all downtimes, whose workloads a restore has replaced.
 pub(crate) async fn close_downtimes(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     facts: &Facts,
 ) -> Result<(), Failure> {
@@ -58,7 +58,7 @@ pub(crate) async fn close_downtimes(
 }
 
 pub(super) async fn set(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     node: &str,
     labels: Vec<(&str, &str)>,

@@ -35,7 +35,7 @@ use crate::facts::{Facts, Swarm, SwarmState};
 use crate::run::failure::{explain, explain_or};
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::run_with_retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::tool::messages::{JOIN_IN_PROGRESS, contains_any};
 
 /// Timeout for a node to join. If 30 hosts join at the same time, some take a minute.
@@ -86,7 +86,10 @@ pub async fn run_user_command(manager: &LinuxHost, text: &str) -> Result<(), Fai
 }
 
 /// Reads the join tokens from the leader, and caches them for the run.
-pub async fn join_tokens(cx: &Context<MkeDomain>, leader: HostId) -> Result<JoinTokens, Failure> {
+pub async fn join_tokens(
+    cx: &Context<ClusterDomain>,
+    leader: HostId,
+) -> Result<JoinTokens, Failure> {
     let host = cx.run.manager(leader)?;
     cx.run
         .cache::<OnceCell<JoinTokens>>()
@@ -132,7 +135,7 @@ pub struct JoinRequest<'a> {
 
 /// Joins a host to the swarm, and waits until it is a member.
 pub async fn join(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
     join_request: JoinRequest<'_>,
@@ -193,7 +196,7 @@ fn is_join_in_progress(error: &CommandError) -> bool {
 ///
 /// Fails if the engine refuses, or does not respond for a minute.
 pub async fn leave(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
 ) -> Result<(), Failure> {

@@ -3,7 +3,7 @@
 use phase::{Context, Failure, HostId};
 
 use crate::facts;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 use crate::swarm::unlisted_nodes::{is_slow, node_of};
@@ -63,7 +63,7 @@ impl Node {
     /// Updates the swarm node. Events are attributed to `host`.
     pub(crate) async fn change(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         change: &Change,
     ) -> Result<(), Failure> {

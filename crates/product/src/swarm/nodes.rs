@@ -6,7 +6,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use serde_json::Value;
 
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::{retry, run_with_retry};
 use crate::swarm::node_changes::{Change, NodeQueue, read_nodes};
@@ -21,7 +21,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Applies a change to a node through the leader.
 pub(crate) async fn change(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     node: &str,
     leader: &LinuxHost,
@@ -35,7 +35,7 @@ pub(crate) async fn change(
 /// Waits until a demoted node has left the raft group, which happens some time after the leader
 /// confirms the demotion.
 pub(crate) async fn wait_for_demotion(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     node: &str,
 ) -> Result<(), Failure> {
@@ -50,7 +50,7 @@ pub(crate) async fn wait_for_demotion(
 
 /// Waits until the managers report a node as ready. Events are attributed to `id`.
 pub(crate) async fn wait_until_ready(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     node: &str,
     leader: HostId,
@@ -84,7 +84,7 @@ fn demotion(answer: &str) -> Polled<()> {
 
 /// Removes a node from the swarm. Succeeds if it was already removed.
 pub(crate) async fn remove(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     node: &str,
 ) -> Result<(), Failure> {

@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::catalogue::lineage;
 use crate::facts::LABEL_CLUSTER;
 use crate::facts::{Facts, Node};
-use crate::run::{Cluster, Hosts, MkeDomain, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{cluster_name, install_settings, lineage_label, nodes};
 
@@ -41,7 +41,7 @@ pub(crate) fn predict(hosts: &Hosts, nodes: &mut BTreeMap<String, Node>) {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RecordClusterName {
+impl Phase<ClusterDomain> for RecordClusterName {
     type Change = RecordName;
 
     fn id(&self) -> &'static str {
@@ -108,7 +108,7 @@ impl Phase<MkeDomain> for RecordClusterName {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&RecordName>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -4,13 +4,13 @@ use async_trait::async_trait;
 use phase::{Context, Failure, HostId, Observe};
 
 use crate::facts::Facts;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::workloads::read::services::{self, Detail};
 
 pub(crate) struct InspectTasks;
 
 #[async_trait]
-impl Observe<MkeDomain> for InspectTasks {
+impl Observe<ClusterDomain> for InspectTasks {
     fn id(&self) -> &'static str {
         "inspect-tasks"
     }
@@ -25,7 +25,7 @@ impl Observe<MkeDomain> for InspectTasks {
 
     async fn observe(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &mut Facts,
     ) -> Result<(), Failure> {

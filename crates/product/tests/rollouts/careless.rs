@@ -8,7 +8,7 @@ use phase::{
     Context, Disruption, Ending, Failure, HostId, Known, Phase, Plan, Scope, Step, Target,
 };
 use product::facts::Facts;
-use product::run::{Aspect, Hosts, MkeDomain, Run};
+use product::run::{Aspect, ClusterDomain, Hosts, Run};
 use rig::{Command, Effect};
 
 use crate::Cluster;
@@ -40,7 +40,7 @@ fn careless(hosts: &'static [usize], script: &'static str) -> Careless {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for Careless {
+impl Phase<ClusterDomain> for Careless {
     type Change = String;
 
     fn id(&self) -> &'static str {
@@ -78,7 +78,7 @@ impl Phase<MkeDomain> for Careless {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&String>,
         _: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -9,7 +9,7 @@ use phase::{
     Bound, Context, Disruption, Failure, HostId, Known, Phase, Plan, Rollout, Scope, Step,
 };
 use product::run::retry::run_with_retry;
-use product::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use product::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use rig::Command;
 use serde::Serialize;
 
@@ -38,7 +38,7 @@ impl fmt::Display for Renew {
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for RenewEngines {
+impl Phase<ClusterDomain> for RenewEngines {
     type Change = Renew;
 
     fn id(&self) -> &'static str {
@@ -84,7 +84,7 @@ impl Phase<MkeDomain> for RenewEngines {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&Renew>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {

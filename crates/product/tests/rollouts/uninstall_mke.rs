@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use fleet::HostId;
 use phase::{Ending, Manager};
-use product::run::MkeDomain;
+use product::run::ClusterDomain;
 
 use crate::{Cluster, WORKERS};
 
-fn only_uninstall(manager: &mut Manager<MkeDomain>) {
+fn only_uninstall(manager: &mut Manager<ClusterDomain>) {
     manager.list.retain(|phase| phase.id() == "uninstall-mke");
 }
 

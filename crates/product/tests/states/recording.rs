@@ -17,7 +17,9 @@ use product::commands::{apply::apply, reset::reset, restore::restore, roll::roll
 use product::facts::{Facts, MsrProblem, ParseContext, parse::parse};
 use product::run::connect::Connecting;
 use product::run::standing::Unread;
-use product::run::{ApplyJob, Clock, Hosts, Job, MkeDomain, RestoreJob, RollJob, Run, RunInputs};
+use product::run::{
+    ApplyJob, Clock, ClusterDomain, Hosts, Job, RestoreJob, RollJob, Run, RunInputs,
+};
 use product::status::{Level, Status, Survey};
 use serde::{Deserialize, Serialize};
 
@@ -217,7 +219,7 @@ impl Recording {
 
 /// Returns the findings of the checks and, unless one of them ends the run, those of the plan. An error
 /// that blocks only some plans counts as an error.
-fn findings(manager: &Manager<MkeDomain>, hosts: &Hosts) -> Vec<(Level, Failure)> {
+fn findings(manager: &Manager<ClusterDomain>, hosts: &Hosts) -> Vec<(Level, Failure)> {
     let roster = Roster::new(hosts.run.names().iter().cloned());
     let (mut all, mut is_refused) = (Vec::new(), false);
     let checks = || {

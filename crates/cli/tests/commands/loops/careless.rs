@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use config::Role;
 use phase::{Context, Disruption, Failure, HostId, Known, Manager, Phase, Plan, Scope, Step};
 use product::facts::{EngineState, Facts};
-use product::run::{Aspect, Cluster, Hosts, MkeDomain, Run};
+use product::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use rig::{Command, Effect};
 
 /// Runs a script on all hosts with a role. It predicts the result correctly, but declares no loss
@@ -48,7 +48,7 @@ pub(crate) const PHASES: [Careless; 4] = [
 ];
 
 /// Replaces a command with one that has no checks, and only restarts all engines.
-pub(crate) fn toy_command(manager: &mut Manager<MkeDomain>) {
+pub(crate) fn toy_command(manager: &mut Manager<ClusterDomain>) {
     let restart = |role| {
         Box::new(Careless {
             rule: "",
@@ -71,13 +71,13 @@ fn predict_stop(facts: &mut Facts) {
 }
 
 impl Careless {
-    pub(crate) fn add_to(self, manager: &mut Manager<MkeDomain>) {
+    pub(crate) fn add_to(self, manager: &mut Manager<ClusterDomain>) {
         manager.list.push(Box::new(self));
     }
 }
 
 #[async_trait]
-impl Phase<MkeDomain> for Careless {
+impl Phase<ClusterDomain> for Careless {
     type Change = String;
 
     fn id(&self) -> &'static str {
@@ -109,7 +109,7 @@ impl Phase<MkeDomain> for Careless {
 
     async fn run(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &Step<&String>,
         _: &mut Hosts,
     ) -> Result<(), Failure> {

@@ -19,7 +19,7 @@ use crate::images::installer_names;
 use crate::installer;
 use crate::mke::api::Api;
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::tool::names::{MKE_NODE_CERTIFICATES, MKE_SERVER_CERTIFICATES};
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ struct InstalledCertificates(Mutex<BTreeMap<HostId, Arc<OnceCell<CertificateDer<
 
 /// Returns the trusted CA certificates: the cluster CA, and the user's CA if one is configured.
 pub(crate) async fn cluster_ca(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
@@ -48,7 +48,7 @@ pub(crate) async fn cluster_ca(
 
 /// Returns an API client that accepts a certificate for any name or address in the cluster.
 pub(crate) async fn client(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<Api, Failure> {
@@ -71,7 +71,7 @@ async fn has_unread_certificate(run: &Run, manager: HostId) -> bool {
 
 /// Like [`client`], for phases that may lack the facts of the leader.
 pub(crate) async fn client_for(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<Api, Failure> {
@@ -162,7 +162,7 @@ pub(crate) fn names(hosts: &Hosts) -> Vec<String> {
 
 /// Reads and caches the CA, unless that requires pulling an image. Returns whether the CA is known.
 pub(crate) async fn load_without_pull(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<bool, Failure> {
@@ -180,7 +180,7 @@ pub(crate) async fn load_without_pull(
 
 /// Like [`load_without_pull`], but asks only the installer.
 pub(crate) async fn load_printed(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<bool, Failure> {
@@ -196,7 +196,7 @@ pub(crate) async fn load_printed(
 /// Reads the CA using the installer image of the configured or the running release, whichever a
 /// manager has. Returns `None` if no manager has either image.
 async fn find_ca(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<Option<String>, Failure> {
@@ -229,7 +229,7 @@ async fn find_ca(
 
 /// Reads the CA. The leader gets an installer only if there is no other way.
 async fn dump_ca(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<String, Failure> {
@@ -248,7 +248,7 @@ async fn dump_ca(
 
 /// Reads the CA by running an installer image on a manager. Returns `None` if the image is missing.
 async fn ask(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &Hosts,
     image: &str,
@@ -259,7 +259,7 @@ async fn ask(
 
 /// Returns the facts of a manager. They are gathered if it is not in the scope of the phase.
 async fn facts_of<'h>(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     id: HostId,
     hosts: &'h Hosts,
 ) -> Result<Cow<'h, Facts>, Failure> {

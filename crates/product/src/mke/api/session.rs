@@ -18,7 +18,7 @@ use crate::mke::api::pool::Pool;
 use crate::mke::api::{Answer, Api, ApiError};
 use crate::run::failure::Classify;
 use crate::run::linux_host::LinuxHost;
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -145,16 +145,16 @@ impl Session {
 pub(crate) struct LogOut;
 
 #[async_trait]
-impl Closing<MkeDomain> for LogOut {
+impl Closing<ClusterDomain> for LogOut {
     fn id(&self) -> &'static str {
         "log-out"
     }
 
     async fn close(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         id: HostId,
-        _: &HostState<MkeDomain>,
+        _: &HostState<ClusterDomain>,
     ) -> Result<(), Failure> {
         let current = cx.run.cache::<Current>();
         let login = current.0.lock().await.take_if(|_| cx.run.is_manager(id));

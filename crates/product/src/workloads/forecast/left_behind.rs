@@ -15,7 +15,7 @@ use crate::mke::api::ca;
 use crate::mke::api::login::ErrorResponse;
 use crate::mke::api::session::Session;
 use crate::run::failure::Classify as _;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::model::{Kind, Workload};
 use crate::workloads::read::containers::Container;
@@ -34,7 +34,7 @@ struct Listed {
 
 /// Adds the containers to the forecast. Returns a notice if those of a node are unknown.
 pub(super) async fn add(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     nodes: &Interruptions,
     forecast: &mut Forecast,
@@ -87,7 +87,7 @@ fn unknown(nodes: &[&str], reason: &str) -> String {
 }
 
 /// Returns the running containers of all nodes.
-async fn read(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<Vec<Listed>, Failure> {
+async fn read(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<Vec<Listed>, Failure> {
     let manager = responding_manager(hosts).ok_or_else(|| Failure::new("MKE does not answer"))?;
     if !ca::load_without_pull(cx, manager, hosts).await? {
         return Err(Failure::new("the CA of MKE cannot be read"));

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use self::cause::{Cause, Class};
 use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::node::Node;
 use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
 use crate::workloads::decide::ledger::Ledger;
@@ -58,7 +58,7 @@ struct Forecast {
 /// Fails if a task of a protected cluster would leave its local volume, or if the plan takes down the
 /// last node that an earlier run has left for a workload.
 pub(crate) async fn announce(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     plan: &mut PlanReport,
     kubernetes: Option<Kubernetes>,
@@ -187,7 +187,7 @@ fn interruptions(hosts: &Hosts, plan: &PlanReport) -> Interruptions {
 
 /// Returns whether pods were read. The checks of a drain have reported why it has no client.
 async fn add_pods(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     kubernetes: Option<Arc<Kubernetes>>,
     nodes: &Interruptions,
@@ -212,7 +212,7 @@ async fn add_pods(
 
 /// Adds the risks of one cause to the plan, and a warning or a notice on the step with index `first`.
 fn present(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     plan: &mut PlanReport,
     first: usize,
     cause: Cause,

@@ -7,14 +7,14 @@ use phase::{Context, Effect, Failure, HostId, PlanReport};
 
 use super::Forecast;
 use super::cause::Cause;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::workloads::read::PARALLEL_READS;
 use crate::workloads::read::containers::{self, Container, Policy};
 use crate::workloads::text::list;
 
 /// Adds the containers to the forecast. Returns a notice if those of a host are unknown.
 pub(super) async fn add(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     plan: &PlanReport,
     forecast: &mut Forecast,
@@ -59,7 +59,10 @@ pub(super) async fn add(
 }
 
 /// Returns the user's running containers.
-async fn read(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<(Container, Policy)>, Failure> {
+async fn read(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<Vec<(Container, Policy)>, Failure> {
     let attempt = || async {
         let mut all = containers::list(cx, host).await?;
         all.retain(|one| one.runs() && !one.is_of_msr());

@@ -14,7 +14,7 @@ use crate::engine::download_packages;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::objects::KubeNode;
-use crate::run::{Hosts, Job, MkeDomain};
+use crate::run::{ClusterDomain, Hosts, Job};
 use crate::swarm::node::Node;
 use crate::workloads::decide::disruption::{Interruption, PlannedDisruption};
 use crate::workloads::decide::shortfall::offer_override;
@@ -49,7 +49,7 @@ pub(super) fn changes(plan: &PlanReport) -> BTreeMap<String, String> {
 
 /// Returns the recorded workloads that are not back, each with its nodes.
 pub(super) async fn open(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     mut kubernetes: Option<Arc<Kubernetes>>,
     nodes: &Interruptions,
@@ -146,7 +146,7 @@ pub(super) fn left_drained(hosts: &Hosts) -> Vec<Node> {
 
 /// Refuses to take down the only node that the `drained` ones leave for a workload.
 pub(super) fn spare_last_nodes(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     disruption: &PlannedDisruption,
     drained: &[Node],
     nodes: &Interruptions,

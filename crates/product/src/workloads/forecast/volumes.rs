@@ -7,7 +7,7 @@ use phase::Context;
 use rig::Command;
 use serde_json::Value;
 
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::services::Services;
 use crate::workloads::read::{PARALLEL_READS, containers};
@@ -15,7 +15,7 @@ use crate::workloads::service_spec::{Nodes, is_local_driver};
 use crate::workloads::wait::state::State;
 
 /// Sets `shared_volumes` in the specifications. A volume stays local if one eligible node lacks it, or is not read.
-pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &mut Services) {
+pub(super) async fn mark_shared(cx: &Context<ClusterDomain>, nodes: &Nodes, found: &mut Services) {
     for spec in found.specs.values_mut() {
         spec.shared_volumes = spec
             .local_volumes()
@@ -63,7 +63,7 @@ pub(super) async fn mark_shared(cx: &Context<MkeDomain>, nodes: &Nodes, found: &
 
 /// Returns those of `names` that are on shared storage on a node, or `None` if that is unknown.
 async fn shared_on(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     node: &str,
     names: &BTreeSet<String>,
 ) -> Option<Vec<String>> {

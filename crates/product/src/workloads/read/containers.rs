@@ -6,7 +6,7 @@ use phase::{Context, Failure, HostId};
 use rig::Command;
 
 use super::history::{CRASHES, parse_age};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 use crate::tool::names::POD_PREFIX;
 use crate::tool::origin::Origin;
@@ -51,7 +51,7 @@ enum State {
 /// Returns the workloads among `listed`, without those that their owner has stopped. One that is
 /// `known` keeps its kind.
 pub(crate) async fn workloads(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     node_ref: &NodeRef,
     listed: &[Container],
@@ -103,7 +103,7 @@ pub(crate) fn refine(service: &mut Workload, node_ref: &NodeRef, listed: &[Conta
 /// Returns those of `all` that have the restart policy `always` or `unless-stopped`, and that run,
 /// or that the engine has failed to start.
 pub(crate) async fn meant_to_run(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     all: Vec<Container>,
 ) -> Result<Vec<Container>, Failure> {
@@ -124,7 +124,7 @@ pub(crate) async fn meant_to_run(
 
 /// Returns the standalone containers among `all`, each with its restart policy.
 pub(crate) async fn policies(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     mut all: Vec<Container>,
 ) -> Result<Vec<(Container, Policy)>, Failure> {
@@ -145,7 +145,10 @@ pub(crate) async fn policies(
 }
 
 /// Returns all containers of a host.
-pub(crate) async fn list(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
+pub(crate) async fn list(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<Vec<Container>, Failure> {
     let command = Command::read("docker").args([
         "ps",
         "--all",
@@ -165,7 +168,7 @@ pub(crate) async fn list(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Co
 }
 
 pub(crate) async fn docker(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     title: &str,
     command: Command,

@@ -11,7 +11,7 @@ use tokio::sync::MutexGuard;
 use super::pods;
 use super::services::{self, Detail, Services, Specifications};
 use crate::kubernetes::Kubernetes;
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::workloads::model::{Source, Workloads};
 
 #[derive(Default)]
@@ -76,7 +76,7 @@ impl Observer {
         self.clock.fetch_add(1, Relaxed)
     }
 
-    async fn snapshot(&self, cx: &Context<MkeDomain>) -> Snapshot {
+    async fn snapshot(&self, cx: &Context<ClusterDomain>) -> Snapshot {
         let mut snapshot = Snapshot {
             started: self.tick(),
             ..Snapshot::default()
@@ -102,7 +102,7 @@ impl Observer {
 
     async fn services(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         manager: HostId,
     ) -> Result<Services, Failure> {
         let mut found = services::read(cx, manager, Detail::Tasks).await?;
@@ -131,7 +131,7 @@ impl<'o> Watch<'o> {
     /// other host decides anything while the guard is held. `annotate` is called once for a new snapshot.
     pub(crate) async fn next(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         annotate: impl FnOnce(&mut Snapshot),
     ) -> MutexGuard<'o, Snapshot> {
         let mut latest = self.observer.latest.lock().await;

@@ -8,7 +8,7 @@ use phase::{Context, Failure, HostId};
 use rig::{Command, Effect, Host};
 
 use super::history::{EndedTask, History, parse_age};
-use crate::run::MkeDomain;
+use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 use crate::run::retry::retry;
 use crate::tool::origin::Origin;
@@ -55,7 +55,7 @@ pub(crate) struct Services {
 }
 
 pub(crate) async fn read(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     manager: HostId,
     detail: Detail,
 ) -> Result<Services, Failure> {

@@ -12,7 +12,7 @@ use super::poller::{self, Poller, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::kubernetes::Kubernetes;
-use crate::run::{Hosts, MkeDomain, has_pending_hooks};
+use crate::run::{ClusterDomain, Hosts, has_pending_hooks};
 use crate::swarm::node::Node;
 use crate::workloads::decide::admission::{AdmissionInput, AdmissionScope, Obstacle};
 use crate::workloads::decide::disruption::Interruption;
@@ -50,7 +50,7 @@ impl AdmissionRequest {
     /// Admits the node, and returns its containers.
     pub(super) async fn take(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         mut scope: AdmissionScope,
     ) -> Result<Vec<Container>, Failure> {
@@ -132,7 +132,7 @@ impl AdmissionRequest {
 
     pub(super) fn do_without(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         source: Source,
         failure: &Failure,
     ) {
@@ -185,7 +185,7 @@ impl AdmissionRequest {
     /// Tries until the node is admitted, or a delay has lasted as long as it may.
     async fn poll(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         scope: AdmissionScope,
         has_settled: bool,
@@ -242,7 +242,7 @@ impl AdmissionRequest {
 
     async fn attempt(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         scope: AdmissionScope,
         has_settled: bool,
@@ -313,7 +313,7 @@ impl AdmissionRequest {
     /// Returns the names of the node, its pods and containers as workloads, and all its containers.
     async fn read_node(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
     ) -> Result<(NodeRef, Workloads, Vec<Container>), Delay> {
         let unreadable = |source| move |failure| Delay::Unreadable(source, Box::new(failure));
         let (node_ref, mut own) = match &self.node {
@@ -332,7 +332,7 @@ impl AdmissionRequest {
 
     pub(super) async fn read_engine(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         node_ref: &NodeRef,
     ) -> Result<(Workloads, Vec<Container>), Failure> {
         if !self.reads(Source::Engine) {
@@ -355,7 +355,12 @@ impl AdmissionRequest {
         ))
     }
 
-    fn affects(&self, cx: &Context<MkeDomain>, node_ref: &NodeRef, workload: &Workload) -> bool {
+    fn affects(
+        &self,
+        cx: &Context<ClusterDomain>,
+        node_ref: &NodeRef,
+        workload: &Workload,
+    ) -> bool {
         let is_here = workload.slots_on(node_ref).next().is_some()
             || workload.exits_on(node_ref).next().is_some();
         // Only a drain can keep the agents of MKE available.
@@ -369,7 +374,7 @@ impl AdmissionRequest {
     /// Searches some other nodes for a ready replica of each of the `own` workloads that a stranded node lacks.
     async fn find_spares(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         own: &Workloads,
     ) -> BTreeMap<WorkloadKey, NodeId> {

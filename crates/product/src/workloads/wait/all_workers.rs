@@ -13,7 +13,7 @@ use super::poller::{Poller, Wanted};
 use super::recovery::{self, Wait};
 use super::state::{State, warn_unknown};
 use crate::kubernetes::Kubernetes;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::workloads::ids::EntryId;
 use crate::workloads::model::Source;
 use crate::workloads::read::observer::Sources;
@@ -33,10 +33,10 @@ pub(crate) fn applies_to(step: &AnyStep, hosts: &Hosts) -> bool {
 
 /// Waits for the pods of earlier downtimes, because the step stops all their siblings.
 pub(crate) async fn admit(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     step: &AnyStep,
     hosts: &Hosts,
-) -> Result<Box<dyn Admission<MkeDomain>>, Failure> {
+) -> Result<Box<dyn Admission<ClusterDomain>>, Failure> {
     let mut sources = Sources::default();
     // Operators choose this upgrade if our beliefs fail, so it must not depend on Kubernetes.
     match Kubernetes::connect_to_observe(cx, hosts).await {
@@ -65,10 +65,10 @@ pub(crate) async fn admit(
 }
 
 #[async_trait]
-impl Admission<MkeDomain> for AllWorkers {
+impl Admission<ClusterDomain> for AllWorkers {
     async fn before(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &AnyStep,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
@@ -90,7 +90,7 @@ impl Admission<MkeDomain> for AllWorkers {
         Ok(())
     }
 
-    async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
+    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
         // This marks the nodes as back.
         self.downtimes.clear();
         let state = &*cx.run.cache::<State>();

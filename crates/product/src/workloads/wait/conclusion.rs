@@ -9,7 +9,7 @@ use super::poller::{Poller, Wanted};
 use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
-use crate::run::{Hosts, MkeDomain, Run, lock};
+use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::workloads::decide::findings::Findings;
 use crate::workloads::decide::judging::Hold;
 use crate::workloads::decide::record::Record;
@@ -21,7 +21,7 @@ use crate::workloads::text::list;
 
 /// Waits for the workloads that an earlier run has stopped on a host, before its hooks.
 pub(crate) async fn finish_host(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -35,7 +35,7 @@ pub(crate) async fn finish_host(
 }
 
 /// Waits for the records of all selected nodes that are still open, or that a relapse reopens.
-pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
+pub(crate) async fn finish_all(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let (Some(leader), true) = (hosts.cluster.leader, cx.run.protects_workloads()) else {
         return Ok(());
     };
@@ -73,7 +73,7 @@ pub(crate) async fn finish_all(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result
 }
 
 /// Warns of the services that the downtimes of this run have not proven. Their records stay on the nodes.
-async fn warn_unproven(cx: &Context<MkeDomain>, state: &State, leader: HostId) {
+async fn warn_unproven(cx: &Context<ClusterDomain>, state: &State, leader: HostId) {
     if !state.ledger().has_doubts() || state.session().changed.is_empty() {
         return;
     }
@@ -99,7 +99,7 @@ async fn warn_unproven(cx: &Context<MkeDomain>, state: &State, leader: HostId) {
 /// # Errors
 ///
 /// Fails if the drain policy `skip` has continued without a workload.
-pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
+pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
     let deferred = state.session().deferred.take();
     let has_waived = !state.ledger().waived().is_empty();
@@ -139,7 +139,7 @@ pub(crate) async fn conclude(cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(
     deferred.map_or(Ok(()), Err)
 }
 
-async fn still_down(cx: &Context<MkeDomain>, state: &State, hosts: &Hosts) -> Findings {
+async fn still_down(cx: &Context<ClusterDomain>, state: &State, hosts: &Hosts) -> Findings {
     let changed = state.session().changed.clone();
     let open = || state.ledger().select(|node, _, _| changed.contains(node));
     let mut wanted = Wanted::of(state, &open());

@@ -16,7 +16,7 @@ use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::retry::retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node::Node;
 use crate::workloads::decide::admission::AdmissionScope;
 use crate::workloads::decide::disruption::Interruption;
@@ -55,10 +55,10 @@ enum Stage {
 
 /// Waits until `steps` can take their node down without an outage that the plan did not show.
 pub(crate) async fn admit(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     steps: &[AnyStep],
     hosts: &Hosts,
-) -> Result<Box<dyn Admission<MkeDomain>>, Failure> {
+) -> Result<Box<dyn Admission<ClusterDomain>>, Failure> {
     let Some(mut downtime) = Downtime::of(cx, steps, hosts) else {
         return Ok(Box::new(()));
     };
@@ -97,10 +97,10 @@ pub(crate) fn goes_first(hosts: &Hosts, host: HostId) -> bool {
 }
 
 #[async_trait]
-impl Admission<MkeDomain> for Downtime {
+impl Admission<ClusterDomain> for Downtime {
     async fn before(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         step: &AnyStep,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
@@ -135,7 +135,7 @@ impl Admission<MkeDomain> for Downtime {
         Ok(())
     }
 
-    async fn after(&mut self, cx: &Context<MkeDomain>, step: &AnyStep) -> Result<(), Failure> {
+    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
         if step.has(Effect::RunsHooks) {
             self.stage = self.stage.max(Stage::Outdated);
         }
@@ -201,7 +201,7 @@ impl Drop for Downtime {
 
 impl Downtime {
     /// Returns `None` if the steps stop nothing that can be observed.
-    fn of(cx: &Context<MkeDomain>, steps: &[AnyStep], hosts: &Hosts) -> Option<Self> {
+    fn of(cx: &Context<ClusterDomain>, steps: &[AnyStep], hosts: &Hosts) -> Option<Self> {
         let first = steps.iter().find(|step| interrupts(step))?;
         let effects = Vec::from_iter(steps.iter().flat_map(|step| step.effects.iter().copied()));
         let interruption = Interruption::of(&effects, first.target == Target::Host)?;
@@ -260,7 +260,7 @@ impl Downtime {
 
     /// Records the pods of a host that the step of another host restarts.
     pub(super) async fn begin_for_pods(
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         hosts: &Hosts,
         sources: Sources,
@@ -288,7 +288,7 @@ impl Downtime {
         Ok(downtime)
     }
 
-    async fn connect(&mut self, cx: &Context<MkeDomain>, hosts: &Hosts) -> Result<(), Failure> {
+    async fn connect(&mut self, cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
         let request = &mut self.request;
         let Some(leader) = request.node.as_ref().map(|node| node.leader) else {
             return Ok(());
@@ -315,7 +315,7 @@ impl Downtime {
 
     async fn await_admission(
         &mut self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         hosts: &Hosts,
         scope: AdmissionScope,
     ) -> Result<(), Failure> {
@@ -335,7 +335,7 @@ impl Downtime {
         Ok(())
     }
 
-    fn open_record(&mut self, cx: &Context<MkeDomain>) {
+    fn open_record(&mut self, cx: &Context<ClusterDomain>) {
         self.stage = Stage::Recorded;
         let AdmissionRequest {
             state,
@@ -363,7 +363,7 @@ impl Downtime {
         }
     }
 
-    async fn record_new_containers(&mut self, cx: &Context<MkeDomain>) {
+    async fn record_new_containers(&mut self, cx: &Context<ClusterDomain>) {
         let AdmissionRequest { state, id, .. } = &self.request;
         let node_ref = state.ledger().node_ref(id);
         // The command of `roll` may have stopped the engine. The record then stays as it is.
@@ -375,7 +375,7 @@ impl Downtime {
     }
 
     /// Stores on the node what must return, before anything is stopped.
-    async fn save(&self, cx: &Context<MkeDomain>) -> Result<(), Failure> {
+    async fn save(&self, cx: &Context<ClusterDomain>) -> Result<(), Failure> {
         let AdmissionRequest {
             state,
             host,
@@ -396,7 +396,7 @@ impl Downtime {
             })
     }
 
-    async fn wait(&self, cx: &Context<MkeDomain>) -> Result<Ending, Failure> {
+    async fn wait(&self, cx: &Context<ClusterDomain>) -> Result<Ending, Failure> {
         let AdmissionRequest { state, id, .. } = &self.request;
         // The run has warned of the sources that it cannot read.
         let own = state

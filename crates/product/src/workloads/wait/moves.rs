@@ -11,7 +11,7 @@ use super::recovery;
 use super::state::{READ_TIMEOUT, State};
 use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
-use crate::run::{MkeDomain, Run};
+use crate::run::{ClusterDomain, Run};
 use crate::swarm::node::Node;
 use crate::workloads::decide::moves::{Moves, Progress};
 use crate::workloads::decide::shortfall;
@@ -26,7 +26,7 @@ const UNMOVED: &str = "the replicas that the drain has moved do not work on othe
 pub(crate) struct Pace(Workloads);
 
 impl Pace {
-    pub(crate) fn of(cx: &Context<MkeDomain>, node: &Node) -> Self {
+    pub(crate) fn of(cx: &Context<ClusterDomain>, node: &Node) -> Self {
         Self(
             cx.run
                 .cache::<State>()
@@ -58,7 +58,7 @@ impl Pace {
 
 /// Explains a drain that has timed out, if its paced pods have failed during another outage.
 pub(crate) async fn explain_stall(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     node: &Node,
     kubernetes: Option<&Kubernetes>,
 ) -> Option<Failure> {
@@ -81,7 +81,7 @@ pub(crate) async fn explain_stall(
 }
 
 /// Returns whether one of these tasks, named `SERVICE.SLOT`, belongs to a job.
-pub(crate) fn has_job(cx: &Context<MkeDomain>, tasks: &[String]) -> bool {
+pub(crate) fn has_job(cx: &Context<ClusterDomain>, tasks: &[String]) -> bool {
     let names = BTreeSet::from_iter(
         tasks
             .iter()
@@ -104,7 +104,7 @@ pub(crate) fn note_return(run: &Run, node: &Node) {
 ///
 /// Fails if one does not, so that the drain is reverted while the node is still unchanged.
 pub(crate) async fn wait_for_last_replicas(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     node: &Node,
 ) -> Result<(), Failure> {

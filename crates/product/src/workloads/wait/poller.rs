@@ -12,7 +12,7 @@ use super::start_containers;
 use super::state::{State, warn_unknown};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::workloads::decide::findings::Evidence;
 use crate::workloads::decide::record::Entry;
 use crate::workloads::decide::verdict::Seen;
@@ -27,7 +27,7 @@ use crate::workloads::read::{PARALLEL_READS, pods};
 pub(crate) struct Wanted(BTreeMap<NodeId, (NodeRef, Workloads)>);
 
 pub(crate) struct Poller<'a> {
-    pub(super) cx: &'a Context<MkeDomain>,
+    pub(super) cx: &'a Context<ClusterDomain>,
     pub(super) state: &'a State,
     sources: Sources,
     wanted: Wanted,
@@ -95,7 +95,7 @@ impl Wanted {
 
 impl<'a> Poller<'a> {
     pub(crate) fn new(
-        cx: &'a Context<MkeDomain>,
+        cx: &'a Context<ClusterDomain>,
         state: &'a State,
         mut sources: Sources,
         wanted: Wanted,
@@ -129,7 +129,7 @@ impl<'a> Poller<'a> {
 
     /// Like [`Self::new`], but connects to the orchestrators that `sources` lacks, if they are needed.
     pub(super) async fn connect(
-        cx: &'a Context<MkeDomain>,
+        cx: &'a Context<ClusterDomain>,
         state: &'a State,
         hosts: &Hosts,
         mut sources: Sources,
@@ -241,7 +241,7 @@ impl<'a> Poller<'a> {
 
 /// Returns the next snapshot of a watch, which the ledger has seen.
 pub(super) async fn snapshot<'o>(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     state: &State,
     watch: &Watch<'o>,
 ) -> MutexGuard<'o, Snapshot> {

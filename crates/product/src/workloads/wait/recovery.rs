@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::poller::{Poller, View, Wanted};
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use crate::check_id::CheckId;
-use crate::run::{Hosts, MkeDomain, Run};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::workloads::decide::findings::{Evidence as _, Finding, Findings};
 use crate::workloads::decide::shortfall::{self, Remedy};
 use crate::workloads::decide::sightings::PROVEN;
@@ -49,7 +49,7 @@ impl Ending {
 /// Lets `host` wait for entries whose downtimes have ended. A host that is about to go down passes its
 /// connections.
 pub(super) async fn resume(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     hosts: &Hosts,
     ids: Vec<EntryId>,
@@ -236,7 +236,7 @@ pub(super) fn is_overridden(run: &Run) -> bool {
 
 /// Stops the run for workloads that are `late`, unless it may continue without them.
 pub(super) fn give_up(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     title: &str,
     late: &Findings,

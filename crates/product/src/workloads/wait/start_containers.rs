@@ -10,7 +10,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 
 use crate::run::retry::retry;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
 use crate::workloads::read::containers::{Container, docker, list, meant_to_run};
@@ -20,7 +20,7 @@ use crate::workloads::text;
 const ATTACH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the containers that the engine has failed to start again. This needs no record.
-async fn unstarted(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
+async fn unstarted(cx: &Context<ClusterDomain>, host: HostId) -> Result<Vec<Container>, Failure> {
     let find = || async {
         let mut all = list(cx, host).await?;
         all.retain(|one| one.status.starts_with("Exited"));
@@ -31,7 +31,7 @@ async fn unstarted(cx: &Context<MkeDomain>, host: HostId) -> Result<Vec<Containe
 
 /// Starts the containers of a node that an interrupted run had left drained. One that does not start
 /// may have been broken for long, so only the record of the downtime makes that a failure.
-pub(crate) async fn start_all(cx: &Context<MkeDomain>, host: HostId) {
+pub(crate) async fn start_all(cx: &Context<ClusterDomain>, host: HostId) {
     let started = async { start_when_attached(cx, host, &unstarted(cx, host).await?).await };
     if let Err(failure) = started.await {
         cx.warn(
@@ -44,7 +44,7 @@ pub(crate) async fn start_all(cx: &Context<MkeDomain>, host: HostId) {
 
 /// Repeats [`start`], because the engine does not find an overlay network right after a drain.
 async fn start_when_attached(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     down: &[Container],
 ) -> Result<(), Failure> {
@@ -74,7 +74,7 @@ pub(super) fn refusal(failure: &Failure) -> String {
 /// Starts the containers of an MSR replica that could not attach to their overlay network. The node
 /// must get tasks again for that, but stays cordoned and labelled.
 pub(crate) async fn start_replica(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
@@ -93,7 +93,7 @@ pub(crate) async fn start_replica(
 }
 
 pub(super) async fn start(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: HostId,
     stopped: &[Container],
 ) -> Result<(), Failure> {

@@ -10,7 +10,7 @@ use phase::{Context, Failure, HostId};
 use crate::check_id::CheckId;
 use crate::facts::LABEL_DOWNTIME;
 use crate::kubernetes::Kubernetes;
-use crate::run::{Hosts, MkeDomain};
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
@@ -72,7 +72,7 @@ impl State {
     }
 
     /// Reads the records from fresh facts. Sends no query unless one is damaged.
-    pub(crate) async fn load(&self, cx: &Context<MkeDomain>, hosts: &Hosts) {
+    pub(crate) async fn load(&self, cx: &Context<ClusterDomain>, hosts: &Hosts) {
         let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
         self.session().hosts = running
             .filter_map(|(host, facts)| Some((NodeId::new(facts.node_id()?), host)))
@@ -135,7 +135,7 @@ impl State {
     /// Writes the record of a node to its label, or removes the label, if the record has changed.
     pub(super) async fn save(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         manager: HostId,
         node: &NodeId,
@@ -157,7 +157,7 @@ impl State {
     /// makes the next run look again, so a failure is a warning.
     pub(super) async fn save_all(
         &self,
-        cx: &Context<MkeDomain>,
+        cx: &Context<ClusterDomain>,
         host: HostId,
         manager: Option<HostId>,
         own: Option<&NodeId>,
@@ -199,7 +199,7 @@ fn stored_labels(hosts: &Hosts) -> Vec<(String, String)> {
 
 /// Completes a truncated or damaged record with all workloads that lack replicas.
 async fn complete(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     node: &Node,
     mut record: Record,
@@ -233,7 +233,7 @@ async fn complete(
 
 /// Warns that the run continues without knowing some workloads. `what` is their plural noun.
 pub(crate) fn warn_unknown(
-    cx: &Context<MkeDomain>,
+    cx: &Context<ClusterDomain>,
     host: Option<HostId>,
     what: &str,
     failure: &Failure,
