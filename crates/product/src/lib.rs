@@ -39,11 +39,12 @@
 //! | `safety` | the rules that every step is checked against |
 //! | [`status`] | judges the health of a cluster |
 //! | [`adoption`] | derives the configuration of a running cluster from its hosts |
-//! | [`vendor`] | the assumptions about the vendor's software, and their test on a cluster |
+//! | [`assumptions`] | the assumptions about the vendor's software, and their test on a cluster |
 //! | [`commands`] | the phases of each command, in order |
 
 pub mod adoption;
 pub mod archive;
+pub mod assumptions;
 pub mod backup;
 pub mod catalogue;
 pub mod check_id;
@@ -73,5 +74,4 @@ pub mod support_bundle;
 pub mod swarm;
 pub mod tool;
 pub mod tunnel;
-pub mod vendor;
 pub mod workloads;

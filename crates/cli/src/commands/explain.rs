@@ -3,8 +3,8 @@
 use clap::Args;
 use config::{Code, Suggest};
 use phase::Disruption;
+use product::assumptions::{ASSUMPTIONS, Assumption};
 use product::check_id::CheckId;
-use product::vendor::{ASSUMPTIONS, Assumption};
 use report::Table;
 use report::line::{fill, wrap};
 

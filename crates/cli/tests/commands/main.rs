@@ -28,6 +28,7 @@ use crate::harness::site::{self, EPOCH, PASSWORD};
 
 mod access;
 mod apply;
+mod assumptions;
 mod backup;
 mod command_line;
 mod configuration;
@@ -52,5 +53,4 @@ mod simulation;
 mod status;
 mod swarm;
 mod tidy;
-mod vendor;
 mod workloads;

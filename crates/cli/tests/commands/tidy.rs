@@ -334,7 +334,7 @@ fn the_names_of_the_vendor_are_defined_in_one_file() {
         let is_product = path.starts_with("crates/product/src");
         // The assumptions are prose for the manual.
         let is_exempt =
-            is_test(path) || path.ends_with(NAMES) || path.ends_with("vendor/assumptions.rs");
+            is_test(path) || path.ends_with(NAMES) || path.ends_with("assumptions/table.rs");
         if is_exempt || !is_product && !path.starts_with("crates/configurer/src") {
             continue;
         }

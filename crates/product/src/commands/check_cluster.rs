@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use phase::Manager;
 
+use crate::assumptions::record_answers::RecordAnswers;
 use crate::commands::lists::command;
 use crate::discovery::gather_facts::Use;
 use crate::run::ClusterDomain;
 use crate::run::connect::Connecting;
 use crate::run::connect_hosts::Connect;
-use crate::vendor::record_answers::RecordAnswers;
 
 /// Returns the phases of `check cluster`, which are read-only. `answers` also gathers the facts.
 pub fn check_cluster(connecting: Connecting, answers: RecordAnswers) -> Manager<ClusterDomain> {

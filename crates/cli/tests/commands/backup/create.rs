@@ -206,7 +206,7 @@ async fn msr_is_backed_up_before_its_upgrade_unless_a_fresh_backup_includes_it()
 async fn msr_is_not_upgraded_if_its_backup_fails() {
     let mut site = Site::installed(&["m1", "r1"], &[]).await;
     let fail = r#"case "$*" in *' backup '*) exit 1 ;; esac"#;
-    crate::vendor::beliefs::wrap(&site, "r1", "docker", fail).await;
+    crate::assumptions::beliefs::wrap(&site, "r1", "docker", fail).await;
     site.msr = "2.9.28";
 
     let failed = site.expect("apply", 1).await;

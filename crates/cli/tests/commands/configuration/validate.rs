@@ -291,7 +291,7 @@ async fn explain_lists_all_error_codes() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     // The checks and the assumptions each follow after an empty line and a heading.
     let checks = product::check_id::CheckId::ALL.len() + 2;
-    let assumptions = product::vendor::ASSUMPTIONS.len() + 2;
+    let assumptions = product::assumptions::ASSUMPTIONS.len() + 2;
     assert_eq!(
         ran.stdout.lines().count(),
         config::Code::ALL.len() + 1 + checks + assumptions

@@ -2,8 +2,8 @@
 
 use config::{Code, Severity};
 use phase::phases::Blocks;
+use product::assumptions::{ASSUMPTIONS, Assumption};
 use product::check_id::CheckId;
-use product::vendor::{ASSUMPTIONS, Assumption};
 
 use super::{assert_up_to_date, read, regenerate, table};
 

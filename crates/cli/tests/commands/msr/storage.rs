@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
+use crate::assumptions::beliefs::wrap;
 use crate::recovery::restore::Backup;
 use crate::run;
 use crate::site::{Site, assert_has};
-use crate::vendor::beliefs::wrap;
 
 pub(crate) const NFS: (&str, &str) = (
     "msr: {",

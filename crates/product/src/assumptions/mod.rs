@@ -2,21 +2,21 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `assumptions` | the table |
+//! | `table` | the assumptions |
 //! | `recording` | the answers of a cluster, as `check cluster --out` saves them |
 //! | `record_answers` | the phase that asks the hosts |
 //! | `probes` | judges one assumption from a recording, with the parsers that runs use |
 //! | `redaction` | removes secrets from a recording |
 
-mod assumptions;
 mod probes;
 pub mod record_answers;
 mod recording;
 mod redaction;
+mod table;
 
-pub use self::assumptions::{ASSUMPTIONS, Assumption, Task};
 pub use self::probes::Verdict;
 pub use self::recording::{FORMAT, Recording};
+pub use self::table::{ASSUMPTIONS, Assumption, Task};
 
 use self::probes::Evidence;
 

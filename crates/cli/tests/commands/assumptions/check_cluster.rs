@@ -3,7 +3,7 @@
 use fake_mke::quirk::Quirk;
 use fleet::daemon::mke::https::sessions;
 use fleet::snapshot::differences;
-use product::vendor::{ASSUMPTIONS, Assessment, FORMAT, Recording, Verdict};
+use product::assumptions::{ASSUMPTIONS, Assessment, FORMAT, Recording, Verdict};
 use serde_json::Value;
 
 use crate::site::{Site, assert_has, settle};

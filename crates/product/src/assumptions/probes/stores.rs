@@ -1,35 +1,35 @@
 //! Judges the assumptions about the data of MKE: backups, etcd, certificates, the license and the settings.
 
 use super::{Evidence, Verdict, lacking_flags};
+use crate::assumptions::recording::Question;
 use crate::facts::Certificate;
 use crate::facts::etcd::Reading;
 use crate::mke::license::Validity;
 use crate::tool::names::{MKE_AUTH_STORE, MKE_ETCD};
-use crate::vendor::recording::Question;
 
-pub(in crate::vendor) fn backup_flags(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn backup_flags(evidence: &Evidence<'_>) -> Verdict {
     evidence.on_text(Question::BackupHelp, |help| {
         lacking_flags("backup", help, &["--passphrase"])
     })
 }
 
-pub(in crate::vendor) fn restore_flags(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn restore_flags(evidence: &Evidence<'_>) -> Verdict {
     evidence.on_text(Question::RestoreHelp, |help| {
         lacking_flags("restore", help, &["--passphrase", "--san"])
     })
 }
 
-pub(in crate::vendor) fn mke_volumes(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn mke_volumes(evidence: &Evidence<'_>) -> Verdict {
     evidence.on_text(Question::Volumes, |list| {
         lacking_line(list, &[MKE_ETCD, MKE_AUTH_STORE])
     })
 }
 
-pub(in crate::vendor) fn swarm_files(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn swarm_files(evidence: &Evidence<'_>) -> Verdict {
     evidence.on_text(Question::SwarmFiles, |list| lacking_line(list, &["raft"]))
 }
 
-pub(in crate::vendor) fn etcdctl(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn etcdctl(evidence: &Evidence<'_>) -> Verdict {
     optional(
         evidence,
         Question::Etcd,
@@ -41,7 +41,7 @@ pub(in crate::vendor) fn etcdctl(evidence: &Evidence<'_>) -> Verdict {
     )
 }
 
-pub(in crate::vendor) fn etcd_quota(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn etcd_quota(evidence: &Evidence<'_>) -> Verdict {
     optional(
         evidence,
         Question::Etcd,
@@ -50,7 +50,7 @@ pub(in crate::vendor) fn etcd_quota(evidence: &Evidence<'_>) -> Verdict {
     )
 }
 
-pub(in crate::vendor) fn internal_cas(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn internal_cas(evidence: &Evidence<'_>) -> Verdict {
     optional(
         evidence,
         Question::InternalAuthorities,
@@ -64,7 +64,7 @@ pub(in crate::vendor) fn internal_cas(evidence: &Evidence<'_>) -> Verdict {
     )
 }
 
-pub(in crate::vendor) fn license_expiry(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn license_expiry(evidence: &Evidence<'_>) -> Verdict {
     harmless(evidence.on_managers(|facts| {
         let validity = facts.mke.license.as_deref().and_then(Validity::parse);
         validity
@@ -73,11 +73,11 @@ pub(in crate::vendor) fn license_expiry(evidence: &Evidence<'_>) -> Verdict {
     }))
 }
 
-pub(in crate::vendor) fn license_config(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn license_config(evidence: &Evidence<'_>) -> Verdict {
     harmless(evidence.on_answer(Question::License, |_| None))
 }
 
-pub(in crate::vendor) fn config_toml(evidence: &Evidence<'_>) -> Verdict {
+pub(in crate::assumptions) fn config_toml(evidence: &Evidence<'_>) -> Verdict {
     harmless(evidence.on_answer(Question::Settings, |_| None))
 }
 

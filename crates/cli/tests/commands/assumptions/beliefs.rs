@@ -5,7 +5,7 @@ use fake_mke::quirk::Quirk;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
 use fleet::fault::{Fault, Trigger};
 use fleet::host::ApiResponse;
-use product::vendor::ASSUMPTIONS;
+use product::assumptions::ASSUMPTIONS;
 
 use crate::site::{Site, assert_has, settle};
 use crate::*;
@@ -19,17 +19,17 @@ const TESTS: [(&str, &str, &str); 12] = [
     ),
     (
         "module-streams",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "a_hook_removes_a_module_that_hides_the_engine",
     ),
     (
         "engine-version",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "an_engine_may_report_another_version_than_its_channel",
     ),
     (
         "installer-help",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "an_upgrade_needs_neither_help_nor_logout_nor_a_known_backup",
     ),
     (
@@ -39,27 +39,27 @@ const TESTS: [(&str, &str, &str); 12] = [
     ),
     (
         "mke-logout",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "an_upgrade_needs_neither_help_nor_logout_nor_a_known_backup",
     ),
     (
         "kubernetes-token",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "a_client_bundle_replaces_a_rejected_token",
     ),
     (
         "kubelet-returns",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "the_wait_for_a_kubelet_can_be_skipped",
     ),
     (
         "msr-exit-status",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "the_exit_status_of_the_msr_installer_can_be_ignored",
     ),
     (
         "data-root-names",
-        "vendor/beliefs",
+        "assumptions/beliefs",
         "reset_keeps_unknown_files_in_the_data_directory",
     ),
     (
