@@ -81,10 +81,10 @@ pub(crate) async fn unlocked(
     let given = passphrase::given(world, &config.backup, options)
         .await?
         .unwrap_or_default();
+    let mke = config.mke.as_ref().map(|mke| mke.version.as_str());
     let msr = config.msr.as_ref().map(|msr| msr.version.as_str());
     let is_of_other_release = |one: &StoredBackup| {
-        one.origin.version != config.mke.version.as_str()
-            || one.detail(Part::Msr, MSR_VERSION) != msr
+        Some(one.origin.version.as_str()) != mke || one.detail(Part::Msr, MSR_VERSION) != msr
     };
     let found = backups.stored.iter().filter(|one| {
         one.origin.created >= backups.fresh_since

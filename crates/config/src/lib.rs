@@ -57,7 +57,7 @@ pub use model::engine::{
 pub use model::files::{HostFile, managed_path_hint};
 pub use model::host::{HookPair, Hooks, Host, Role, UnknownRole};
 pub use model::labels::is_reserved_label;
-pub use model::mcr::{Mcr, REPO_URL};
+pub use model::mcr::{Channel, Mcr, PackageSource, REPO_URL};
 pub use model::mke::{Cloud, Mke};
 pub use model::mke_settings::{Agreement, ComparedSetting, MkeSettings, NotToml};
 pub use model::msr::{Msr, ReplicaIds};
@@ -68,7 +68,7 @@ pub use releases::channel::{compare as compare_with_channel, is_fips, version_in
 pub use releases::compatibility::{Compatibility, Fit, Hop, MsrFit, NoPath};
 pub use releases::route::Versions;
 pub use releases::version::{Version, VersionError};
-pub use schema::json_schema;
+pub use schema::{Stack, json_schema};
 pub use sys::LocalShell;
 pub use text::command_line::{KeptFlags, Suggest, option};
 pub use text::host_path::{directories, is_below, is_windows_path, path_key};

@@ -18,11 +18,11 @@ use crate::migration::api::{self, Version};
 use crate::migration::read::{failed, read};
 use crate::migration::{Migrated, Paths, Purpose, migrate, migrate_text, warnings};
 use crate::model::config::{Config, Document};
-use crate::model::mcr;
+use crate::model::mcr::{self, Mcr};
 use crate::model::mke;
 use crate::model::partial;
 use crate::parsing::encoding;
-use crate::schema;
+use crate::schema::{self, Stack};
 use crate::text::node::{Kind, Node};
 use crate::text::source::{SIMULATED, Source, Span};
 use crate::validation::reads::Reads;
@@ -90,13 +90,15 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         problems.add(*problem);
     }
     let secrets = schema::secrets::spans(&root);
+    let stack = Stack::of(&root);
     let partial = {
         let cx = Context::new(world, &problems, &secrets).in_file(&text.name);
-        let cx = cx.ignoring_unknown(ignores_unknown);
+        let cx = cx.ignoring_unknown(ignores_unknown).for_stack(stack);
         let cx = cx.reading_sources(reads.has_sources());
         let mut partial = partial::decode(&Value::root(&cx, &root));
-        if let Some(mcr) = partial.as_mut().and_then(|partial| partial.mcr.as_mut()) {
-            mcr.keeps_engine = keeps_engine;
+        let mcr = partial.as_mut().and_then(|partial| partial.mcr.as_mut());
+        if let Some(channel) = mcr.and_then(Mcr::channel_mut) {
+            channel.keeps_engine = keeps_engine;
         }
         partial.inspect(|partial| validate::check(partial, &root, &problems, world))
     };
@@ -123,9 +125,14 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
     }
     let partial = partial.filter(|_| !problems.has_errors());
     let complete = partial.and_then(|partial| {
+        let mke = if stack.has(Stack::Mke) {
+            Some(partial.mke.or_else(|| unset(world, stack, mke::decode))?)
+        } else {
+            None
+        };
         Some((
-            partial.mcr.or_else(|| unset(world, mcr::decode))?,
-            partial.mke.or_else(|| unset(world, mke::decode))?,
+            partial.mcr.or_else(|| unset(world, stack, mcr::decode))?,
+            mke,
             kind?,
             partial.name,
             partial.hosts,
@@ -174,7 +181,10 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
 /// Fails if the document cannot be parsed.
 pub fn migrated(source: Source, world: &dyn World) -> Result<Migrated, Diagnostics> {
     // A variable in the channel may decide this, and only loading expands it.
-    let keeps_engine = load(source.clone(), world).is_ok_and(|old| old.config.mcr.keeps_engine);
+    let keeps_engine = load(source.clone(), world).is_ok_and(|old| {
+        let channel = old.config.mcr.channel();
+        channel.is_some_and(|channel| channel.keeps_engine)
+    });
     migrate_text(source, keeps_engine, |root| unknown(root, world))
 }
 
@@ -187,14 +197,14 @@ fn unknown(root: &Node, world: &dyn World) -> Vec<String> {
 }
 
 /// Decodes an omitted block as if it were an empty mapping.
-fn unset<T>(world: &dyn World, decode: fn(&Value<'_>) -> Option<T>) -> Option<T> {
+fn unset<T>(world: &dyn World, stack: Stack, decode: fn(&Value<'_>) -> Option<T>) -> Option<T> {
     let root = Node {
         span: Span::default(),
         origin: None,
         kind: Kind::Map(Vec::new()),
     };
     let unheard = Problems::default();
-    let cx = Context::new(world, &unheard, &[]);
+    let cx = Context::new(world, &unheard, &[]).for_stack(stack);
     decode(&Value::root(&cx, &root))
 }
 

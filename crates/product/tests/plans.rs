@@ -141,11 +141,18 @@ impl Case {
     }
 
     fn plan(&self) -> PlanReport {
-        self.plan_of(&product::commands::apply::apply(connecting(), None))
+        self.plan_of(&product::commands::apply::apply(
+            config::Stack::Mke,
+            connecting(),
+            None,
+        ))
     }
 
     fn plan_reset(&self) -> PlanReport {
-        self.plan_of(&product::commands::reset::reset(connecting()))
+        self.plan_of(&product::commands::reset::reset(
+            config::Stack::Mke,
+            connecting(),
+        ))
     }
 
     fn findings(&self, manager: &Manager<ClusterDomain>) -> Vec<Finding> {
@@ -156,7 +163,11 @@ impl Case {
 
     /// Returns the error messages from the checks of `apply`.
     fn errors(&self) -> Vec<String> {
-        let findings = self.findings(&product::commands::apply::apply(connecting(), None));
+        let findings = self.findings(&product::commands::apply::apply(
+            config::Stack::Mke,
+            connecting(),
+            None,
+        ));
         assert!(
             findings.iter().all(|one| one.hint.is_some()),
             "{findings:?}"
@@ -234,7 +245,7 @@ fn plans_a_full_installation_in_order_on_bare_hosts() {
 
 #[test]
 fn an_msr_host_gets_the_same_steps_as_a_worker() {
-    let manager = product::commands::apply::apply(connecting(), None);
+    let manager = product::commands::apply::apply(config::Stack::Mke, connecting(), None);
     let found = |role| {
         let case = Case::bare();
         let mut run = Arc::into_inner(case.run()).unwrap();
@@ -412,7 +423,11 @@ fn fails_if_no_manager_responds() {
         "{errors:?}"
     );
     // The queries timed out, which also happens temporarily during an election.
-    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
+    let findings = case.findings(&product::commands::apply::apply(
+        config::Stack::Mke,
+        connecting(),
+        None,
+    ));
     let mut hints = findings.iter().filter_map(|one| one.hint.as_deref());
     assert!(
         hints.any(|hint| hint.contains("electing a leader")),
@@ -461,7 +476,11 @@ fn suggests_checking_the_address_if_a_worker_is_a_manager_of_another_swarm() {
     swarm.node_id = Some(phase::Known::Is("stranger".to_owned()));
     (swarm.is_manager, swarm.is_leader) = (true, true);
 
-    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
+    let findings = case.findings(&product::commands::apply::apply(
+        config::Stack::Mke,
+        connecting(),
+        None,
+    ));
 
     let told: Vec<_> = findings
         .iter()
@@ -516,7 +535,11 @@ fn rejects_a_downgrade_of_mke_but_not_an_engine_that_was_patched() {
             .iter()
             .any(|error| error.contains("cannot be downgraded"))
     );
-    let findings = engine.findings(&product::commands::apply::apply(connecting(), None));
+    let findings = engine.findings(&product::commands::apply::apply(
+        config::Stack::Mke,
+        connecting(),
+        None,
+    ));
     let finding = findings.iter().find(|one| one.id == "engine-downgrade");
     assert_eq!(finding.unwrap().severity, Severity::Warning);
 }
@@ -647,7 +670,11 @@ fn a_privilege_error_quotes_sudo_or_doas_and_suggests_a_fix() {
         );
         case.facts[0].network.listening.push(7946);
 
-        let findings = case.findings(&product::commands::apply::apply(connecting(), None));
+        let findings = case.findings(&product::commands::apply::apply(
+            config::Stack::Mke,
+            connecting(),
+            None,
+        ));
 
         // Expect a single error, not one for each fact that is missing without root.
         let errors = findings.iter();
@@ -730,7 +757,11 @@ fn warns_about_changed_install_flags() {
     let mut case = Case::installed();
     case.facts[0].files.owned.mke_install_flags = Some("another".to_owned());
 
-    let findings = case.findings(&product::commands::apply::apply(connecting(), None));
+    let findings = case.findings(&product::commands::apply::apply(
+        config::Stack::Mke,
+        connecting(),
+        None,
+    ));
 
     let found = findings
         .iter()
@@ -778,7 +809,7 @@ fn a_host_with_an_unsupported_system_is_refused_without_a_probe() {
 
 #[test]
 fn reset_does_not_report_an_unresponsive_node_as_unlisted() {
-    let reset = product::commands::reset::reset(connecting());
+    let reset = product::commands::reset::reset(config::Stack::Mke, connecting());
     let mut silent = Case::installed();
     silent.facts[2] = read(&without_engine(WORKER), HOSTS[2].1);
     let mut stranger = Case::installed();
@@ -883,7 +914,11 @@ fn force_minimums_turns_old_engines_into_warnings() {
         let mut case = Case::installed().with_mke("3.8.7");
         case.mke = flags;
 
-        let found = case.findings(&product::commands::apply::apply(connecting(), None));
+        let found = case.findings(&product::commands::apply::apply(
+            config::Stack::Mke,
+            connecting(),
+            None,
+        ));
 
         let old = found.iter().filter(|one| one.id == "mke-engine-version");
         assert_eq!(Vec::from_iter(old.map(|one| one.severity)), [severity; 3]);

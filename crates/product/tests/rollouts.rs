@@ -97,7 +97,7 @@ impl Cluster {
         change: impl FnOnce(&mut Manager<ClusterDomain>),
     ) -> (RunReport<ClusterDomain>, Vec<Event>) {
         self.run(
-            |connecting| product::commands::apply::apply(connecting, None),
+            |connecting| product::commands::apply::apply(config::Stack::Mke, connecting, None),
             change,
         )
         .await

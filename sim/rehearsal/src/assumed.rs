@@ -19,9 +19,10 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     all.extend(systems(config, scenario, System::Linux));
     all.extend(systems(config, scenario, System::Windows));
     all.push("hosts reach each other, logins and sudo work, and ports are free".to_owned());
-    let registry = config.mke.image_repo.split('/').next().unwrap_or_default();
-    if config.mke.has_custom_repo() {
-        let version = &config.mke.version;
+    let (mke, channel) = (config.mke.as_ref(), config.mcr.channel());
+    if let Some(mke) = mke.filter(|mke| mke.has_custom_repo()) {
+        let registry = mke.image_repo.split('/').next().unwrap_or_default();
+        let version = &mke.version;
         all.push(format!(
             "the registry `{registry}` has the images of MKE {version}"
         ));
@@ -45,13 +46,13 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     {
         all.push("the files and programs that drop-ins in `files` name exist".to_owned());
     }
-    if config.mcr.repo_url != config::REPO_URL {
-        let channel = &config.mcr.channel;
+    if let Some(channel) = channel.filter(|channel| channel.repo_url != config::REPO_URL) {
+        let channel = &channel.name;
         all.push(format!(
             "the repository in `spec.mcr.repoURL` has packages of the channel `{channel}`"
         ));
     }
-    if config.mcr.has_custom_installer() {
+    if channel.is_some_and(config::Channel::has_custom_installer) {
         all.push("the installer in `installURLWindows` works like the vendor's".to_owned());
     }
     let names = config.hosts.iter().flat_map(|host| host.environment.keys());
@@ -62,13 +63,13 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
     if names.into_iter().any(is_proxy) {
         all.push("the proxies in `environment` reach every site".to_owned());
     }
-    if config.mke.license.is_some() {
+    if mke.is_some_and(|mke| mke.license.is_some()) {
         all.push("the MKE license is valid".to_owned());
     }
-    if config.mcr.license.is_some() {
+    if channel.is_some_and(|channel| channel.license.is_some()) {
         all.push("the license of the engine is valid".to_owned());
     }
-    if let Some(cloud) = &config.mke.cloud {
+    if let Some(cloud) = mke.and_then(|mke| mke.cloud.as_ref()) {
         let provider = &cloud.provider;
         all.push(format!(
             "MKE can use the cloud `{provider}` as it is configured"

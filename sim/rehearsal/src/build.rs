@@ -373,7 +373,10 @@ fn add_bastions(users: BTreeMap<&str, Vec<String>>, fleet: &Fleet) {
 
 /// Returns the SANs that match no host, which are assumed to belong to the load balancer.
 pub(super) fn balanced_names(config: &Config) -> BTreeSet<&str> {
-    let names = config.mke.install_flags.values("--san").into_iter();
+    let names = config
+        .mke
+        .iter()
+        .flat_map(|mke| mke.install_flags.values("--san"));
     let names = names.flat_map(|names| names.split(',')).map(str::trim);
     let names = names.filter(|name| name.parse::<IpAddr>().is_err() && !name.contains(['$', '`']));
     let is_host = |name: &&str| config.hosts.iter().any(|host| host.address() == *name);
@@ -395,10 +398,14 @@ fn add_names(config: &Config, fleet: &Fleet) {
 }
 
 fn add_outside(config: &Config, fleet: &Fleet) {
-    fleet.add_engine_repository(&config.mcr.repo_url, &config.mcr.channel);
-    fleet.add_engine_channels(&config.mcr.repo_url);
+    if let Some(channel) = config.mcr.channel() {
+        fleet.add_engine_repository(&channel.repo_url, &channel.name);
+        fleet.add_engine_channels(&channel.repo_url);
+    }
     let of_msr = config.msr.iter().map(config::Msr::registry);
-    for registry in std::iter::once(config.mke.registry()).chain(of_msr) {
+    for registry in
+        std::iter::once(config.mke.as_ref().and_then(config::Mke::registry)).chain(of_msr)
+    {
         fleet.add_registry(registry.unwrap_or("docker.io"));
     }
     // MSR has moved there with 2.10, and a later configuration may upgrade to that.

@@ -116,17 +116,21 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         stage.hosts = hosts.collect();
         let is_fips = nodes.iter().any(|node| node.is_fips);
         let flavour = if is_fips { "/fips" } else { "" };
-        stage.mcr.channel = format!("stable-{}{flavour}", version.release().as_str());
-        stage.mcr.keeps_engine = false;
-        stage.mke.version = mke.clone();
+        if let Some(channel) = stage.mcr.channel_mut() {
+            channel.name = format!("stable-{}{flavour}", version.release().as_str());
+            channel.keeps_engine = false;
+        }
+        if let Some(configured) = &mut stage.mke {
+            configured.version = mke.clone();
+        }
         if let Some((configured, installed)) = stage.msr.as_mut().zip(msr.as_ref()) {
             configured.version = installed.clone();
         }
-        if is_refused {
+        if is_refused && let Some(mke) = &mut stage.mke {
             // Reproduce the real cluster even if the vendor does not support this combination.
             let any = ["true".to_owned()];
-            stage.mke.install_flags = stage.mke.install_flags.without(&["--force-minimums"]);
-            stage.mke.install_flags.add_first("--force-minimums", &any);
+            mke.install_flags = mke.install_flags.without(&["--force-minimums"]);
+            mke.install_flags.add_first("--force-minimums", &any);
         }
         stage.cluster.prune = false;
         stage.cluster.remove.clear();

@@ -36,5 +36,7 @@ pub fn adapt(config: &mut config::Config) {
         host.image_dir = None;
     }
     // Only the vendor's Windows installer is simulated.
-    config.mcr.use_default_installer();
+    if let Some(channel) = config.mcr.channel_mut() {
+        channel.use_default_installer();
+    }
 }

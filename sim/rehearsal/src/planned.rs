@@ -55,12 +55,12 @@ pub(crate) fn before(steps: &[SavedStep], config: &Config) -> Config {
             || writes("ca.pem")
             || writes("cert.pem") && config.msr.is_none();
     }
-    if lacks_license {
-        before.mcr.license = None;
+    if lacks_license && let Some(channel) = before.mcr.channel_mut() {
+        channel.license = None;
     }
-    if lacks_certificate {
-        before.mke.certificates = None;
-        before.mke.certificate_parts = config::CertificateParts::default();
+    if lacks_certificate && let Some(mke) = &mut before.mke {
+        mke.certificates = None;
+        mke.certificate_parts = config::CertificateParts::default();
     }
     before
 }

@@ -334,7 +334,7 @@ impl rig::Connector for PanickingConnector {
 
 fn plan(run: &Arc<Run>, facts: &BTreeMap<HostId, Facts>) {
     let connecting = Connecting::new(Arc::new(PanickingConnector), Emitter::new(Vec::new()));
-    let manager = product::commands::apply::apply(connecting, None);
+    let manager = product::commands::apply::apply(config::Stack::Mke, connecting, None);
     let hosts = Hosts::new(Arc::clone(run), facts.clone());
     let roster = Roster::new(run.names().iter().cloned());
     let folded = fold(&manager.course(&hosts), &roster, &hosts);

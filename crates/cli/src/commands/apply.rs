@@ -104,7 +104,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         backups: backups.as_ref(),
         ..Request::observing("apply", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| apply(connecting, backups.clone());
+    let stack = config.stack();
+    let phases = |connecting| apply(stack, connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => outcome::print_plan(world, &finished, &arguments.print)?,
@@ -118,7 +119,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
                 record_rename(world, &finished.report.hosts, &arguments.backup);
             }
             let config = &finished.run.config;
-            world.inform(&format!("  MKE: {}", config.mke_url()));
+            if let Some(url) = config.mke_url() {
+                world.inform(&format!("  MKE: {url}"));
+            }
             if let Some(url) = config.msr_url() {
                 world.inform(&format!("  MSR: {url}"));
             }

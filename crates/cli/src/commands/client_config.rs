@@ -207,7 +207,7 @@ fn warn_of_ignored(world: &mut World, arguments: &ClientConfigArguments) {
 
 /// Checks that credentials are configured, before connecting to any host. Returns the user name.
 pub(super) fn credentials(config: &Config) -> Result<String, CliError> {
-    match Credentials::of(&config.mke) {
+    match Credentials::of(config.expect_mke()) {
         Ok(credentials) => Ok(credentials.username.to_owned()),
         Err(error) => {
             let message = format!("{error}: this command requires a login to MKE");
@@ -222,7 +222,10 @@ pub(super) fn credentials(config: &Config) -> Result<String, CliError> {
 pub(super) fn missing_login(config: &Config) -> Option<String> {
     const USER: &str = "`spec.mke.adminUsername` (by default, MKE creates `admin`)";
     const PASSWORD: &str = "`spec.mke.adminPassword`";
-    match (&config.mke.admin_username, &config.mke.admin_password) {
+    match (
+        &config.expect_mke().admin_username,
+        &config.expect_mke().admin_password,
+    ) {
         (None, None) => Some(format!("set {USER} and {PASSWORD}")),
         (None, Some(_)) => Some(format!("set {USER}")),
         (Some(_), None) => Some(format!("set {PASSWORD}")),

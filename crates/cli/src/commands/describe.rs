@@ -188,7 +188,7 @@ fn mke_table(world: &World, status: &MkeStatus) -> String {
     let mut table = Table::new(["VERSION", "ADMIN_UI", "MANAGERS", "NODES"]);
     table.row([
         status.version.clone(),
-        Some(status.url.clone()),
+        status.url.clone(),
         Some(format!(
             "{}/{} healthy",
             status.managers_healthy, status.managers

@@ -93,7 +93,8 @@ pub(crate) async fn run(world: &mut World, arguments: &PlanArguments) -> Result<
         inputs,
         ..Request::observing("plan", &arguments.common, &arguments.cluster)
     };
-    let phases = |connecting| apply(connecting, backups.clone());
+    let stack = config.stack();
+    let phases = |connecting| apply(stack, connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     let status = exit_status(&finished.report);
     if finished.report.ending != Ending::Planned {

@@ -52,13 +52,14 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
     let store = backups::prepare(world, &config, &options.backup, Prompt::Never).await?;
     request.backups = Some(&store);
     let finder = backups::finder(world, &config, &options.backup).await?;
+    let stack = config.stack();
     let phases = |connecting, display| {
         let sources = Sources {
             chosen,
             allows_foreign: arguments.source.allow_foreign,
             finder: finder(display),
         };
-        recover(connecting, store.clone(), sources)
+        recover(stack, connecting, store.clone(), sources)
     };
     let finished = session::run_with_prompts(world, &request, config, phases).await?;
     let (hosts, config) = (&finished.report.hosts, &finished.run.config);

@@ -75,7 +75,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
         notify: arguments.notify.notify.as_deref(),
         ..Request::observing("reset", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, reset).await?;
+    let stack = config.stack();
+    let phases = |connecting| reset(stack, connecting);
+    let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => outcome::print_plan(world, &finished, &arguments.print)?,
         Ending::Done | Ending::Partial => print_leftovers(world, &finished),

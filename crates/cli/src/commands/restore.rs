@@ -100,7 +100,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     request.inputs.job = Job::Restore(job);
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
     let current = (!job.skips_backup).then(|| store.clone());
-    let phases = |connecting| restore(connecting, backup.clone(), current, job);
+    let stack = config.stack();
+    let phases = |connecting| restore(stack, connecting, backup.clone(), current, job);
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => outcome::print_plan(world, &finished, &options.print)?,
@@ -126,7 +127,7 @@ pub(super) fn print_client_bundles(world: &mut World, config: &Config, is_same_s
     world.inform(&format!(
         "{invalid}. `{}` downloads a new one\n  MKE: {}",
         config.command_line(Suggest::MergeClientConfig),
-        config.mke_url()
+        config.mke_url().unwrap_or_default()
     ));
 }
 

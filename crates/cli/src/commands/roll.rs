@@ -141,7 +141,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
         },
         ..Request::observing("roll", &arguments.common, &arguments.cluster)
     };
-    let finished = session::run(world, &request, config, roll).await?;
+    let stack = config.stack();
+    let phases = |connecting| roll(stack, connecting);
+    let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {
         Ending::Planned => outcome::print_plan(world, &finished, &arguments.print)?,
         Ending::Done => {}

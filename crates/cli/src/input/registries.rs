@@ -18,8 +18,11 @@ pub(crate) fn logins(
     variable: &Variable<'_>,
     config: &Config,
 ) -> Result<Vec<RegistryLogin>, CliError> {
+    let Some(mke) = &config.mke else {
+        return Ok(Vec::new());
+    };
     // `docker login` uses Docker Hub if the server name is empty.
-    let of_mke = config.mke.registry().unwrap_or_default();
+    let of_mke = mke.registry().unwrap_or_default();
     let of_msr = config.msr.as_ref();
     let is_from_vendor = of_msr.is_some_and(|msr| !msr.has_custom_repo());
     let of_msr = of_msr.map(|msr| msr.registry().unwrap_or_default());

@@ -41,7 +41,7 @@ impl Finished {
             return None;
         }
         let config = &self.run.config;
-        let command = match Ports::of(&config.mke).kubernetes {
+        let command = match Ports::of(config.mke.as_ref()?).kubernetes {
             Some(_) => &["kubectl", "get", "nodes"],
             None => &["docker", "node", "ls"],
         };

@@ -302,8 +302,10 @@ fn save_generated_password(world: &mut World, run: &Run) {
     let Some(password) = &generated_password(run) else {
         return;
     };
-    let user = run.config.mke.admin_username.as_deref();
-    let user = user.unwrap_or("admin");
+    let mke = run.config.mke.as_ref();
+    let user = mke
+        .and_then(|mke| mke.admin_username.as_deref())
+        .unwrap_or("admin");
     if !world.policy.stores_results {
         world.say(&format!(
             "warning: MKE would generate a password for `{user}`: set `spec.mke.adminPassword`"

@@ -173,7 +173,8 @@ fn name_listeners(config: &mut Config, bind: Bind) {
         })
         .unzip();
     names.dedup();
-    let flags = &mut config.mke.install_flags;
+    let Some(mke) = &mut config.mke else { return };
+    let flags = &mut mke.install_flags;
     if !flags.has("--san") {
         // Passing any `--san` disables the default SANs, so add them explicitly.
         names.extend(inside);
@@ -307,7 +308,7 @@ fn apis(config: &Config, fleet: &Fleet) -> BTreeMap<HostId, u16> {
     let found = managers.filter_map(|host| {
         let address = host.connection.address();
         let host = fleet.world(|world| world.host_at(address))?;
-        Some((host, config.mke.controller_port()))
+        Some((host, config.mke.as_ref()?.controller_port()))
     });
     found.collect()
 }

@@ -536,7 +536,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         })?;
     }
     for stage in &stages {
-        fleet.add_engine_repository(&stage.mcr.repo_url, &stage.mcr.channel);
+        if let Some(channel) = stage.mcr.channel() {
+            fleet.add_engine_repository(&channel.repo_url, &channel.name);
+        }
         let setting = Setting {
             config: Some(stage.to_yaml(Secrets::Shown)),
             ..setting(silent(), silent())
@@ -569,7 +571,8 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         return Err(CliError::Usage(format!("invalid scenario: {error}")));
     }
     let recorder = EventRecorder::default();
-    let watch = Watch::start(&fleet, job.config.mke.controller_port());
+    let mke = job.config.mke.as_ref();
+    let watch = Watch::start(&fleet, mke.map_or(443, config::Mke::controller_port));
     let mut world = simulate::world(
         &fleet,
         Setting {

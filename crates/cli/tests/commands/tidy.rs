@@ -390,6 +390,33 @@ fn product_lines(pattern: &str, except: &[&str]) -> Vec<String> {
     found
 }
 
+/// `Config::expect_mke` panics for `kind: swarm`.
+#[test]
+fn only_the_modules_for_mke_assume_that_it_is_configured() {
+    let page = std::fs::read_to_string(root().join("crates/product/src/lib.rs")).unwrap();
+    let modules = page.lines().filter(|row| row.contains(" | MKE | "));
+    let modules = modules.map(|row| format!("product/src/{}/", row.split('`').nth(1).unwrap()));
+    let modules = Vec::from_iter(modules);
+    // These files concern only MKE, but belong to a subject that all clusters share.
+    let files = [
+        "cli/src/commands/check/settings.rs",
+        "cli/src/commands/client_config.rs",
+        "cli/src/commands/tunnel/",
+        "config/src/model/config.rs",
+        "config/src/model/mke_settings.rs",
+        "product/src/commands/route.rs",
+        "product/src/maintenance/upgrade_mke_on_workers.rs",
+        "product/src/ports/listeners.rs",
+        "product/src/recovery/mke_store.rs",
+        "product/src/status/login.rs",
+        "product/src/status/products.rs",
+        "product/src/swarm/msr_ucp_url.rs",
+    ];
+    let except = Vec::from_iter(modules.iter().map(String::as_str).chain(files));
+
+    assert_eq!(product_lines(r"expect_mke\(", &except), [""; 0]);
+}
+
 #[test]
 fn hints_have_no_hand_written_commands() {
     let program = cli::definition();

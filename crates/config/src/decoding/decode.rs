@@ -20,6 +20,7 @@ use crate::diagnostics::problem::{Problem, Problems};
 use crate::diagnostics::secret;
 use crate::parsing::flags::{FlagError, Flags};
 use crate::schema::Block;
+use crate::schema::Stack;
 use crate::schema::suggest;
 use crate::text::expression::{uses_default, without_variables};
 use crate::text::node::{self, Entry, Kind, Node, Scalar, Style};
@@ -35,6 +36,8 @@ pub(crate) struct Context<'a> {
     secrets: HashSet<Span>,
     /// Whether unknown keys are ignored, as in older releases.
     ignores_unknown: bool,
+    /// The software that the document asks for.
+    stack: Stack,
     /// The paths of the unknown keys found so far.
     unknown: RefCell<Vec<String>>,
     /// The directory of the document, for hints only.
@@ -53,6 +56,7 @@ impl<'a> Context<'a> {
             problems,
             secrets,
             ignores_unknown: false,
+            stack: Stack::Mke,
             unknown: RefCell::default(),
             directory: Path::new(""),
             reads_sources: true,
@@ -74,6 +78,12 @@ impl<'a> Context<'a> {
     /// Sets whether the entries of `files` with `src` are loaded, or left out.
     pub(crate) fn reading_sources(mut self, reads: bool) -> Self {
         self.reads_sources = reads;
+        self
+    }
+
+    /// Rejects the keys that need more than `stack`.
+    pub(crate) fn for_stack(mut self, stack: Stack) -> Self {
+        self.stack = stack;
         self
     }
 
@@ -618,7 +628,41 @@ impl<'c> Fields<'c> {
         if self.is_newer(key) || self.is_own(key) {
             return None;
         }
-        Some(self.value(entry))
+        let value = self.value(entry);
+        let needs = self.block.key(key).map_or(Stack::Swarm, |key| key.needs);
+        if !self.cx.stack.has(needs) && !value.is_null() {
+            let (reason, hint) = if needs == Stack::Mcr {
+                (
+                    "requires `spec.mcr.channel`",
+                    "remove it: without a channel, launchpad never upgrades or removes an engine",
+                )
+            } else {
+                (
+                    "does not apply to `kind: swarm`",
+                    "remove it, or change `kind`",
+                )
+            };
+            // No decoder marks the secrets in this value.
+            self.cx.problems.hide_all(&entry.value);
+            let problem = value.wrong_key(Code::NotForKind, format!("`{key}` {reason}"));
+            value.add(problem.hint(hint));
+            return None;
+        }
+        Some(value)
+    }
+
+    /// Returns the software that the document asks for.
+    pub(crate) fn stack(&self) -> Stack {
+        self.cx.stack
+    }
+
+    /// Like [`Self::require`], but the key is optional with `kind: swarm`.
+    pub(crate) fn require_for_mke(&mut self, key: &'static str, hint: &str) -> Option<Value<'c>> {
+        if self.cx.stack.has(Stack::Mke) {
+            self.require(key, hint)
+        } else {
+            self.take(key)
+        }
     }
 
     /// Returns whether `key` was added after the document's format, and so counts as unknown.

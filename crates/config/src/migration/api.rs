@@ -3,9 +3,9 @@
 use crate::diagnostics::code::Code;
 use crate::diagnostics::problem::{Problem, Problems};
 use crate::migration::{FORMS, Form, bare_form, form};
-use crate::schema::KINDS;
+use crate::schema::{KINDS, Stack};
 use crate::text::CURRENT;
-use crate::text::node::Node;
+use crate::text::node::{self, Node};
 use crate::text::shown::{nearest, one_of, quoted};
 use crate::text::source::Span;
 
@@ -32,6 +32,9 @@ pub(crate) fn version(root: &Node, problems: &Problems) -> Version {
         return Version::Current;
     }
     if let Some(form) = form(&version) {
+        if refuse_swarm(root, problems) {
+            return Version::Unknown;
+        }
         return Version::Older(form);
     }
     let message = format!("unknown `apiVersion` {}", quoted(&version));
@@ -76,7 +79,7 @@ fn hint_for(version: &str) -> String {
 
 /// Returns the cluster kind. Environment variables are never substituted in this field.
 pub(crate) fn kind(root: &Node, problems: &Problems) -> Option<String> {
-    let hint = "add `kind: mke`, or `kind: mke+msr` with Mirantis Secure Registry";
+    let hint = "add `kind: mke`, `kind: mke+msr` with Mirantis Secure Registry, or `kind: swarm` for a plain swarm";
     let (kind, span) = text(root, "kind", hint, problems)?;
     if !KINDS.contains(&kind.as_str()) {
         let hint = match nearest(&kind, KINDS) {
@@ -89,6 +92,18 @@ pub(crate) fn kind(root: &Node, problems: &Problems) -> Option<String> {
         return None;
     }
     Some(kind)
+}
+
+/// Reports `kind: swarm` in a document of an older format, whose migration would add MKE.
+fn refuse_swarm(root: &Node, problems: &Problems) -> bool {
+    let is_swarm = !Stack::of(root).has(Stack::Mke);
+    if is_swarm {
+        let span = node::find(root, "apiVersion").unwrap_or_default();
+        let message = "`kind: swarm` requires the current `apiVersion`";
+        let problem = Problem::error(Code::Kind, span, message).path("apiVersion");
+        problems.add(problem.hint(format!("set `apiVersion: {CURRENT}`")));
+    }
+    is_swarm
 }
 
 /// Returns the string value of a top-level key and its span.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use endpoint::Endpoint;
-use secrecy::{ExposeSecret as _, SecretString};
+use secrecy::{ExposeSecret, SecretString};
 
 use crate::decoding::embedded::Embedded;
 use crate::diagnostics::code::Code;
@@ -17,11 +17,12 @@ use crate::diagnostics::secret_values;
 use crate::model::address;
 use crate::model::backup::Backup;
 use crate::model::host::{Host, Role};
-use crate::model::mcr::Mcr;
+use crate::model::mcr::{Channel, Mcr};
 use crate::model::mke::Mke;
 use crate::model::msr::Msr;
 use crate::model::update::Update;
 use crate::parsing::flags::Flags;
+use crate::schema::Stack;
 use crate::text::command_line::{KeptFlags, Suggest};
 use crate::text::node::{self, Node};
 use crate::text::source::{Position, SIMULATED, SIMULATED_KEY, Span, Text};
@@ -39,13 +40,14 @@ pub enum Secrets {
 #[derive(Debug, Clone)]
 pub struct Config {
     pub name: String,
-    /// The cluster kind: `mke` or `mke+msr`.
+    /// The cluster kind: `mke`, `mke+msr` or `swarm`.
     pub kind: String,
     /// The hosts, including at least one manager.
     pub hosts: Vec<Host>,
     /// The container runtime.
     pub mcr: Mcr,
-    pub mke: Mke,
+    /// `None` for `kind: swarm`.
+    pub mke: Option<Mke>,
     pub msr: Option<Msr>,
     /// Cluster-wide settings.
     pub cluster: Cluster,
@@ -87,6 +89,41 @@ impl fmt::Debug for Document {
 }
 
 impl Config {
+    /// Returns the software that launchpad manages on this cluster.
+    pub fn stack(&self) -> Stack {
+        match (&self.mke, self.mcr.channel()) {
+            (Some(_), _) => Stack::Mke,
+            (None, Some(_)) => Stack::Mcr,
+            (None, None) => Stack::Swarm,
+        }
+    }
+
+    /// Returns the MKE settings, for code that runs only with [`Stack::Mke`].
+    ///
+    /// # Panics
+    ///
+    /// Panics for `kind: swarm`. A test confines the calls to the modules that concern only MKE.
+    #[expect(
+        clippy::expect_used,
+        reason = "commands omit such code for `kind: swarm`"
+    )]
+    pub fn expect_mke(&self) -> &Mke {
+        self.mke.as_ref().expect("the caller needs `Stack::Mke`")
+    }
+
+    /// Returns the settings for MCR's packages, for code that runs only with [`Stack::Mcr`].
+    ///
+    /// # Panics
+    ///
+    /// Panics without a channel.
+    #[expect(
+        clippy::expect_used,
+        reason = "commands omit such code without a channel"
+    )]
+    pub fn expect_channel(&self) -> &Channel {
+        self.mcr.channel().expect("the caller needs `Stack::Mcr`")
+    }
+
     /// Returns the position of a path such as `spec.hosts[2].role`, or of its closest existing
     /// ancestor.
     pub fn position(&self, path: &str) -> Option<Position> {
@@ -117,41 +154,35 @@ impl Config {
 
     /// Returns the secrets that are known at startup, for redaction.
     pub fn secrets(&self) -> Vec<SecretString> {
-        let (mcr, mke, msr) = (&self.mcr, &self.mke, self.msr.as_ref());
-        let whole = [
-            &mke.admin_password,
-            &mke.license,
-            &mcr.license,
-            &mke.config_data,
-        ];
-        let keys = [
-            Some(&mke.certificate_parts),
-            msr.map(|msr| &msr.certificates),
-        ];
-        let keys = keys.into_iter().flatten();
-        let keys = keys.filter_map(|parts| parts.key.data.as_ref());
-        let cloud = mke
-            .cloud
-            .iter()
-            .filter_map(|cloud| cloud.config_data.as_ref());
-        let whole = whole.into_iter().flatten().chain(keys).chain(cloud);
-        let mut found: Vec<SecretString> = whole.cloned().collect();
-
-        found.extend(self.document.embedded.values.iter().cloned());
-
-        let mut texts = secret::passwords(&mcr.repo_url);
-        let files = mke.cloud.iter().map(|cloud| &cloud.config_data);
-        for file in files.chain([&mke.config_data]).flatten() {
-            texts.extend(secret_values::in_file(file.expose_secret()));
+        let (channel, msr) = (self.mcr.channel(), self.msr.as_ref());
+        let mut whole = Vec::new();
+        let mut texts = Vec::new();
+        let mut flags = vec![&self.mcr.swarm_install_flags];
+        if let Some(channel) = channel {
+            whole.push(&channel.license);
+            texts.extend(secret::passwords(&channel.repo_url));
         }
-        let flags = [
-            &mcr.swarm_install_flags,
-            &mke.install_flags,
-            &mke.upgrade_flags,
-        ];
-        let of_msr = msr.map(|msr| [&msr.install_flags, &msr.upgrade_flags]);
-        let flags = flags.into_iter().chain(of_msr.into_iter().flatten());
-        texts.extend(flags.flat_map(Flags::secrets));
+        if let Some(mke) = &self.mke {
+            whole.extend([
+                &mke.admin_password,
+                &mke.license,
+                &mke.certificate_parts.key.data,
+            ]);
+            let cloud = mke.cloud.iter().map(|cloud| &cloud.config_data);
+            for file in cloud.chain([&mke.config_data]) {
+                whole.push(file);
+                let inner = file.iter().map(ExposeSecret::expose_secret);
+                texts.extend(inner.flat_map(secret_values::in_file));
+            }
+            flags.extend([&mke.install_flags, &mke.upgrade_flags]);
+        }
+        if let Some(msr) = msr {
+            whole.push(&msr.certificates.key.data);
+            flags.extend([&msr.install_flags, &msr.upgrade_flags]);
+        }
+        let mut found: Vec<SecretString> = whole.into_iter().flatten().cloned().collect();
+        found.extend(self.document.embedded.values.iter().cloned());
+        texts.extend(flags.into_iter().flat_map(Flags::secrets));
         for host in &self.hosts {
             texts.extend(host.sudo_password.as_ref().map(|it| it.expose_secret()));
             for (name, value) in &host.environment {
@@ -193,10 +224,14 @@ impl Config {
 
     /// Resolves the paths of the local files that hosts receive, for a copy in another directory.
     pub fn resolve_sources(&mut self, base: &Path) {
-        let mut paths = vec![&mut self.mke.config_file, &mut self.mke.license_file_path];
-        paths.extend(self.mke.cloud.as_mut().map(|cloud| &mut cloud.config_file));
-        let of_msr = self.msr.as_mut().map(|msr| &mut msr.certificates);
-        for parts in of_msr.into_iter().chain([&mut self.mke.certificate_parts]) {
+        let mut paths = Vec::new();
+        let mut certificates = Vec::from_iter(self.msr.as_mut().map(|msr| &mut msr.certificates));
+        if let Some(mke) = &mut self.mke {
+            paths.extend([&mut mke.config_file, &mut mke.license_file_path]);
+            paths.extend(mke.cloud.as_mut().map(|cloud| &mut cloud.config_file));
+            certificates.push(&mut mke.certificate_parts);
+        }
+        for parts in certificates {
             paths.extend([
                 &mut parts.ca.path,
                 &mut parts.cert.path,
@@ -210,8 +245,10 @@ impl Config {
         for path in paths.into_iter().flatten() {
             *path = base.join(path.as_path()).components().collect();
         }
-        let installer = &mut self.mcr.install_url_windows;
-        if !installer.contains("://") {
+        let channel = self.mcr.channel_mut();
+        if let Some(installer) = channel.map(|channel| &mut channel.install_url_windows)
+            && !installer.contains("://")
+        {
             *installer = base.join(installer.as_str()).display().to_string();
         }
     }
@@ -252,13 +289,14 @@ impl Config {
     }
 
     /// Returns the URL of the MKE web UI. Uses MSR's `--ucp-url` if set, then the first `--san`,
-    /// then the address of the first manager.
-    pub fn mke_url(&self) -> String {
+    /// then the address of the first manager. Returns `None` for `kind: swarm`.
+    pub fn mke_url(&self) -> Option<String> {
+        let mke = self.mke.as_ref()?;
         let flags = self.msr.as_ref().map(|msr| &msr.install_flags);
         if let Some(url) = flags.and_then(|flags| flags.value("--ucp-url")) {
-            return complete_url(url);
+            return Some(complete_url(url));
         }
-        let sans = self.mke.install_flags.values("--san");
+        let sans = mke.install_flags.values("--san");
         let san = sans
             .into_iter()
             .flat_map(|value| value.split(','))
@@ -267,7 +305,7 @@ impl Config {
             .find(|name| address::check(name).is_ok());
         let first = self.managers().next().map(|host| &host.connection);
         let host = san.or(first.map(Endpoint::address)).unwrap_or_default();
-        url_of(host, self.mke.controller_port())
+        Some(url_of(host, mke.controller_port()))
     }
 
     /// Returns the URL of the MSR web UI. Uses `--dtr-external-url` if set, otherwise the address

@@ -6,18 +6,40 @@ use std::fmt;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Map;
 
-use crate::decoding::decode::Value;
+use crate::decoding::decode::{Fields, Value};
 use crate::diagnostics::code::Code;
 use crate::model::engine;
 use crate::parsing::flags::Flags;
 use crate::releases::channel;
-use crate::schema;
+use crate::schema::{self, Stack};
 
 /// Container runtime settings.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Mcr {
-    /// The installation channel (`stable-25.0`).
-    pub channel: String,
+    pub source: PackageSource,
+    /// Flags for `docker swarm init`.
+    pub swarm_install_flags: Flags,
+    /// Docker commands to run after the swarm is created.
+    pub swarm_update_commands: Vec<String>,
+}
+
+/// Where a host without an engine gets one.
+#[derive(Debug, Clone, Default)]
+pub enum PackageSource {
+    /// MCR, which launchpad also upgrades and removes.
+    Channel(Channel),
+    /// These packages, from the host's own repositories.
+    Packages(Vec<String>),
+    /// The distribution's own engine.
+    #[default]
+    Distribution,
+}
+
+/// The settings for MCR's packages.
+#[derive(Clone)]
+pub struct Channel {
+    /// The name of the channel (`stable-25.0`).
+    pub name: String,
     /// Whether to leave installed engines unchanged. Set if the configuration uses an old format
     /// and does not specify an engine version.
     pub keeps_engine: bool,
@@ -34,34 +56,68 @@ pub struct Mcr {
     pub license: Option<SecretString>,
     /// Whether `reset` deletes the runtime's leftover data.
     pub prune: bool,
-    /// Flags for `docker swarm init`.
-    pub swarm_install_flags: Flags,
-    /// Docker commands to run after the swarm is created.
-    pub swarm_update_commands: Vec<String>,
 }
 
 impl fmt::Debug for Mcr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Commands and URLs may contain passwords.
+        // Commands may contain passwords.
         f.debug_struct("Mcr")
-            .field("channel", &self.channel)
-            .field("license", &self.license)
-            .field("prune", &self.prune)
+            .field("source", &self.source)
             .field("swarm_install_flags", &self.swarm_install_flags)
             .finish_non_exhaustive()
     }
 }
 
+impl fmt::Debug for Channel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // URLs may contain passwords.
+        f.debug_struct("Channel")
+            .field("name", &self.name)
+            .field("license", &self.license)
+            .field("prune", &self.prune)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Mcr {
+    pub fn channel(&self) -> Option<&Channel> {
+        match &self.source {
+            PackageSource::Channel(channel) => Some(channel),
+            PackageSource::Packages(_) | PackageSource::Distribution => None,
+        }
+    }
+
+    pub fn channel_mut(&mut self) -> Option<&mut Channel> {
+        match &mut self.source {
+            PackageSource::Channel(channel) => Some(channel),
+            PackageSource::Packages(_) | PackageSource::Distribution => None,
+        }
+    }
+
+    /// Returns whether installed engines are never upgraded.
+    pub fn keeps_engines(&self) -> bool {
+        self.channel().is_none_or(|channel| channel.keeps_engine)
+    }
+
+    /// Returns whether `reset` deletes the engine's data.
+    pub fn prunes(&self) -> bool {
+        self.channel().is_some_and(|channel| channel.prune)
+    }
+
     /// Compares an engine version with the channel. Returns `Less` if the channel has only newer
     /// versions, `Equal` if it may contain this version, and `None` if either side has no version.
     pub fn compare(&self, engine: &str) -> Option<Ordering> {
-        channel::compare(&self.channel, engine)
+        channel::compare(&self.channel()?.name, engine)
     }
 
     /// Returns the major version in the channel name, if any.
     pub fn major(&self) -> Option<u64> {
-        channel::major(&self.channel)
+        channel::major(&self.channel()?.name)
+    }
+
+    /// Returns the name of the channel, which is empty if there is none.
+    pub(crate) fn channel_name(&self) -> &str {
+        self.channel().map_or("", |channel| &channel.name)
     }
 
     /// Returns a message and a hint for each setting that the channel's engines do not support.
@@ -71,15 +127,18 @@ impl Mcr {
         settings: &Map<String, serde_json::Value>,
     ) -> Vec<(String, String)> {
         let found = settings.iter().filter_map(|(key, value)| {
-            let (code, message, hint) = engine::misnamed(key, value, &self.channel, self.major())?;
+            let (code, message, hint) =
+                engine::misnamed(key, value, self.channel_name(), self.major())?;
             (code != Code::WithoutEffect).then_some((message, hint))
         });
         found.collect()
     }
+}
 
+impl Channel {
     /// Returns whether the channel provides FIPS-approved engines.
     pub fn is_fips(&self) -> bool {
-        channel::is_fips(&self.channel)
+        channel::is_fips(&self.name)
     }
 
     /// Returns whether a custom Windows installer is configured.
@@ -111,23 +170,21 @@ const SWITCHES_WITHOUT_EFFECT: [&str; 2] = ["forceUpgrade", "installRecommends"]
 /// Decodes `spec.mcr`.
 pub(crate) fn decode(value: &Value<'_>) -> Option<Mcr> {
     let mut fields = value.fields(&schema::MCR)?;
-    let channel = fields.require("channel", "set the channel, as in `stable-25.0`");
-    let channel = channel.and_then(|value| channel_text(&value));
-    let repo_url = fields.take("repoURL").and_then(|value| url(&value));
-    let repo_keys = fields.take("repoKeys").map(|value| value.list());
-    let repo_keys = repo_keys.unwrap_or_default();
-    let repo_keys = repo_keys.iter().filter_map(fingerprint).collect();
-    let install_url_windows = fields.take("installURLWindows").and_then(|value| {
-        let text = value.text().filter(|text| !text.is_empty())?;
-        if text.contains("://") {
-            return Some(text);
+    let channel = decode_channel(&mut fields);
+    let packages = fields.take("packages");
+    let source = if fields.stack().has(Stack::Mcr) {
+        if let Some(value) = &packages {
+            reject_packages(value, fields.stack());
         }
-        value.local_path().map(|path| path.display().to_string())
-    });
-    let installer_sha256 = fields.take("installURLWindowsChecksum");
-    let installer_sha256 = installer_sha256.and_then(|value| sha256(&value));
-    let license = fields.take("license").and_then(|value| value.secret());
-    let prune = fields.switch("prune");
+        PackageSource::Channel(channel)
+    } else {
+        let entries = packages.map(|value| value.list()).unwrap_or_default();
+        if entries.is_empty() {
+            PackageSource::Distribution
+        } else {
+            PackageSource::Packages(entries.iter().filter_map(package).collect())
+        }
+    };
     let flags = fields.take("swarmInstallFlags").map(|value| value.flags());
     let commands = fields
         .take("swarmUpdateCommands")
@@ -146,7 +203,33 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mcr> {
     }
     fields.finish();
     Some(Mcr {
-        channel: channel.unwrap_or_default(),
+        source,
+        swarm_install_flags: flags.unwrap_or_default(),
+        swarm_update_commands: commands.unwrap_or_default(),
+    })
+}
+
+/// Decodes the settings for MCR's packages. Without a channel, each of them is an error.
+fn decode_channel(fields: &mut Fields<'_>) -> Channel {
+    let name = fields.require_for_mke("channel", "set the channel, as in `stable-25.0`");
+    let name = name.and_then(|value| channel_text(&value));
+    let repo_url = fields.take("repoURL").and_then(|value| url(&value));
+    let repo_keys = fields.take("repoKeys").map(|value| value.list());
+    let repo_keys = repo_keys.unwrap_or_default();
+    let repo_keys = repo_keys.iter().filter_map(fingerprint).collect();
+    let install_url_windows = fields.take("installURLWindows").and_then(|value| {
+        let text = value.text().filter(|text| !text.is_empty())?;
+        if text.contains("://") {
+            return Some(text);
+        }
+        value.local_path().map(|path| path.display().to_string())
+    });
+    let installer_sha256 = fields.take("installURLWindowsChecksum");
+    let installer_sha256 = installer_sha256.and_then(|value| sha256(&value));
+    let license = fields.take("license").and_then(|value| value.secret());
+    let prune = fields.switch("prune");
+    Channel {
+        name: name.unwrap_or_default(),
         keeps_engine: false,
         repo_url: repo_url.unwrap_or_else(|| REPO_URL.to_owned()),
         repo_keys,
@@ -154,8 +237,33 @@ pub(crate) fn decode(value: &Value<'_>) -> Option<Mcr> {
         installer_sha256,
         license: license.filter(|text| !text.expose_secret().is_empty()),
         prune,
-        swarm_install_flags: flags.unwrap_or_default(),
-        swarm_update_commands: commands.unwrap_or_default(),
+    }
+}
+
+fn reject_packages(value: &Value<'_>, stack: Stack) {
+    let (message, hint) = if stack.has(Stack::Mke) {
+        (
+            "`packages` works only with `kind: swarm`",
+            "remove it: MKE requires MCR from `spec.mcr.channel`",
+        )
+    } else {
+        (
+            "`packages` and `channel` exclude each other",
+            "remove one of them",
+        )
+    };
+    value.add(value.wrong_key(Code::NotForKind, message).hint(hint));
+}
+
+/// Decodes a package name with an optional version. Package managers take a leading `-` for an
+/// option and a leading `.` or `/` for a file, and apt removes a package whose name ends with `-`.
+fn package(value: &Value<'_>) -> Option<String> {
+    value.parsed("a package name, with an optional version", |text| {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || ".+:~^=<>*/_-".contains(c);
+        let is_package = text.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && text.chars().all(is_allowed)
+            && !text.ends_with(['-', '=', '<', '>', '/']);
+        is_package.then(|| text.to_owned())
     })
 }
 

@@ -67,9 +67,10 @@ impl Config {
         configured: &MkeSettings,
         actual: Option<&MkeSettings>,
     ) -> Vec<ComparedSetting> {
-        let written = match self.mke.config_file {
+        let mke = self.expect_mke();
+        let written = match mke.config_file {
             Some(_) => None,
-            None => node::value(&self.document.root, self.mke.settings_key())
+            None => node::value(&self.document.root, mke.settings_key())
                 .and_then(Node::scalar)
                 .and_then(|scalar| scalar.written.as_deref()),
         };

@@ -155,16 +155,17 @@ impl Config {
         let has_it = |one: &KubernetesNetwork| {
             Network::parse(&one.network).is_some_and(|network| network.overlaps(host))
         };
-        kubernetes(&self.mke).find(has_it)
+        kubernetes(self.mke.as_ref()?).find(has_it)
     }
 
     /// Returns an address pool for a new swarm if the default pool overlaps the pod network.
     ///
     /// Returns `None` if the flags set a pool, or if no subnet of the default pool is free.
     pub fn non_overlapping_pool(&self, hosts: &[IpAddr]) -> Option<String> {
-        let is_free = self.mcr.swarm_install_flags.has(POOL_FLAG)
-            || overlaps(&self.mke, &[SWARM_POOL]).is_empty();
-        let pool = (!is_free).then(|| free_pool(&self.mke, hosts));
+        let mke = self.mke.as_ref()?;
+        let is_free =
+            self.mcr.swarm_install_flags.has(POOL_FLAG) || overlaps(mke, &[SWARM_POOL]).is_empty();
+        let pool = (!is_free).then(|| free_pool(mke, hosts));
         pool.flatten()
     }
 
@@ -180,7 +181,7 @@ impl Config {
             Some(pools) => pools.iter().map(String::as_str).collect(),
             None => new_pools(&self.mcr.swarm_install_flags),
         };
-        let found = overlaps(&self.mke, &pools);
+        let found = overlaps(self.mke.as_ref()?, &pools);
         let (pods, pool) = found.first()?;
         Some((pods.clone(), (*pool).to_owned()))
     }

@@ -9,7 +9,7 @@ use crate::model::mcr::{self, Mcr};
 use crate::model::mke::{self, Mke};
 use crate::model::msr::{self, Msr};
 use crate::model::update::{self, Update};
-use crate::schema;
+use crate::schema::{self, Stack};
 
 const DEFAULT_NAME: &str = "launchpad-mke";
 
@@ -37,10 +37,12 @@ pub(crate) fn decode(root: &Value<'_>) -> Option<PartialConfig> {
     // These keys were already read, before variable substitution.
     let _ = (fields.given("apiVersion"), fields.given("kind"));
     let name = fields.given("metadata").and_then(|value| metadata(&value));
-    let spec = fields.require(
-        "spec",
-        "describe the cluster with `spec.hosts`, `spec.mcr` and `spec.mke`",
-    );
+    let hint = if fields.stack().has(Stack::Mke) {
+        "describe the cluster with `spec.hosts`, `spec.mcr` and `spec.mke`"
+    } else {
+        "list the hosts in `spec.hosts`"
+    };
+    let spec = fields.require("spec", hint);
     let config = spec.and_then(|value| self::spec(&value));
     fields.finish();
     let name = name.unwrap_or_else(|| DEFAULT_NAME.to_owned());
@@ -98,7 +100,7 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
     let mke = block(
         &mut fields,
         "mke",
-        "set `spec.mke.version`, as in `3.8.10`",
+        "set `spec.mke.version`, as in `3.8.10`; for a swarm without MKE, set `kind: swarm`",
         mke::decode,
     );
     let msr = fields.take("msr");
@@ -144,7 +146,8 @@ fn block<T>(
     hint: &str,
     decode: fn(&Value<'_>) -> Option<T>,
 ) -> Option<T> {
-    fields.require(key, hint).and_then(|value| decode(&value))
+    let value = fields.require_for_mke(key, hint);
+    value.and_then(|value| decode(&value))
 }
 
 fn hosts(fields: &mut Fields<'_>) -> (Vec<Host>, bool) {

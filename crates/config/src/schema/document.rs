@@ -2,17 +2,17 @@
 
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
-use super::{Block, Kind, key, switch};
+use super::{Block, Kind, SWARM_KIND, Stack, key, switch};
 use crate::text::CURRENT;
 
 /// The values of `kind`.
-pub(crate) const KINDS: &[&str] = &["mke", "mke+msr"];
+pub(crate) const KINDS: &[&str] = &["mke", "mke+msr", SWARM_KIND];
 
 /// The top level of the document.
 pub(crate) static DOCUMENT: Block = Block {
     name: "document",
     title: "launchpad.yaml",
-    about: "One cluster of Mirantis Kubernetes Engine.",
+    about: "One cluster: Mirantis Kubernetes Engine, or a plain Docker swarm.",
     keys: &[
         key(
             "apiVersion",
@@ -24,7 +24,7 @@ pub(crate) static DOCUMENT: Block = Block {
         key(
             "kind",
             Kind::Fixed(KINDS),
-            "either works; MSR is installed if a host has the role `msr`",
+            "`swarm` is a plain Docker swarm. The other two install MKE, and MSR if a host has the role `msr`",
         )
         .required()
         .example("mke"),
@@ -86,16 +86,18 @@ pub(crate) static SPEC: Block = Block {
         .newer()
         .example("{all: {ssh: {user: ops}}}"),
         key("mcr", Kind::One(&MCR), "the container runtime (engine)")
-            .required()
+            .required_for_mke()
             .example("{channel: stable-25.0}"),
         key("mke", Kind::One(&MKE), "Mirantis Kubernetes Engine")
-            .required()
+            .required_for_mke()
+            .needs(Stack::Mke)
             .example("{version: 3.8.8}"),
         key(
             "msr",
             Kind::One(&MSR),
             "Mirantis Secure Registry, on the hosts with the role `msr`",
         )
+        .needs(Stack::Mke)
         .example("{version: 2.9.28}"),
         key(
             "cluster",
@@ -212,6 +214,7 @@ pub(crate) static UPDATE: Block = Block {
             "`channel`: upgrade only engines older than the channel's version. `newest`: always upgrade to its \
              latest release (`--force-upgrade`)",
         )
+        .needs(Stack::Mcr)
         .value("channel")
         .example("newest"),
     ],

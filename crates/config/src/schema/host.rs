@@ -1,7 +1,7 @@
 //! Schema of `spec.hosts[]`, `spec.hostDefaults` and host hooks.
 
 use super::connection::{LOCALHOST, OPEN_SSH, SSH, WIN_RM};
-use super::{Block, Key, Kind, key, switch};
+use super::{Block, Key, Kind, Stack, key, switch};
 
 pub(crate) static HOST: Block = Block {
     name: "host",
@@ -108,6 +108,7 @@ pub(crate) static HOST: Block = Block {
             "local directory with archives from `docker save`. An archive is loaded if the host lacks \
              one of its images",
         )
+        .needs(Stack::Mke)
         .example("./images"),
         switch(
             "sudodocker",
@@ -127,7 +128,8 @@ pub(crate) static HOST: Block = Block {
         switch(
             "mcrupgradeskip",
             "never upgrade the engine of this host",
-        ),
+        )
+        .needs(Stack::Mcr),
     ],
     former: &[
         (

@@ -6,7 +6,9 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, Support, all_keys};
+use super::{
+    Absent, Block, CONNECTIONS, DOCUMENT, Key, Kind, SWARM_KIND, Stack, Support, all_keys,
+};
 use crate::text::node::{Kind as Shape, Node};
 use crate::text::scalar;
 use crate::text::source::Text;
@@ -24,6 +26,10 @@ const SWITCH_WORDS: [&str; 16] = [
 pub fn json_schema() -> String {
     let mut root = block(&DOCUMENT);
     root.insert("$schema".to_owned(), DRAFT.into());
+    let is_swarm = json!({"required": ["kind"], "properties": {"kind": {"const": SWARM_KIND}}});
+    root.insert("if".to_owned(), is_swarm);
+    root.insert("then".to_owned(), without_mke(&DOCUMENT));
+    root.insert("else".to_owned(), with_mke(&DOCUMENT));
     let mut definitions = Map::new();
     for placed in all_keys() {
         if let Some(below) = placed.key.block() {
@@ -66,6 +72,45 @@ fn block(block: &Block) -> Map<String, Value> {
     schema
 }
 
+/// Returns the constraints of `kind: swarm`: the keys that need MKE may only be empty.
+fn without_mke(block: &Block) -> Value {
+    let mut properties = Map::new();
+    for key in block.keys {
+        let constraint = match key.kind {
+            _ if key.needs == Stack::Mke => json!({"type": "null"}),
+            Kind::One(below) if depends_on_kind(below) => without_mke(below),
+            _ => continue,
+        };
+        properties.insert(key.name.to_owned(), constraint);
+    }
+    json!({"properties": properties})
+}
+
+/// Returns the constraints of the other kinds, which require more keys.
+fn with_mke(block: &Block) -> Value {
+    let mut properties = Map::new();
+    let mut required = Vec::new();
+    for key in block.keys {
+        let mut constraint = match key.kind {
+            Kind::One(below) if depends_on_kind(below) => with_mke(below),
+            _ => json!({}),
+        };
+        if matches!(key.absent, Absent::RequiredForMke) {
+            required.push(key.name);
+            constraint["not"] = json!({"type": "null"});
+        }
+        if constraint != json!({}) {
+            properties.insert(key.name.to_owned(), constraint);
+        }
+    }
+    json!({"properties": properties, "required": required})
+}
+
+fn depends_on_kind(block: &Block) -> bool {
+    let mut keys = block.keys.iter();
+    keys.any(|key| matches!(key.absent, Absent::RequiredForMke))
+}
+
 /// Returns the schema of the shared defaults for `block` and its direct child blocks.
 fn shared(block: &Block, depth: usize) -> Value {
     let keys = block.keys.iter().filter(|key| !key.is_own);
@@ -99,7 +144,7 @@ fn connection(name: &str) -> Value {
 fn property(key: &Key) -> Map<String, Value> {
     let is_optional = !matches!(key.absent, Absent::Required);
     let mut value = value(&key.kind, is_optional);
-    if is_optional && key.may_be_empty {
+    if is_optional && key.may_be_empty || matches!(key.absent, Absent::RequiredForMke) {
         value = or_null(value);
     }
     let mut schema = match value {
@@ -219,6 +264,13 @@ fn value(kind: &Kind, is_optional: bool) -> Value {
         Kind::Share => number_or(1, "^0*[1-9][0-9]*%?$"),
         Kind::Duration => number_or(0, "^([0-9]+[smh]?|([0-9]+[smh])+)$"),
         Kind::Texts => json!({"type": "array", "items": text()}),
+        Kind::Packages => {
+            let one = matching(
+                "^[0-9A-Za-z]([0-9A-Za-z.+:~^=<>*/_-]*[0-9A-Za-z.+:~^*_])?$",
+                false,
+            );
+            json!({"type": "array", "items": one})
+        }
         Kind::Fingerprints => {
             let digits = "^\\s*([0-9A-Fa-f]\\s*){40}(([0-9A-Fa-f]\\s*){24})?$";
             let one = json!({"type": "string", "pattern": digits});

@@ -82,6 +82,7 @@ fn row(key: &Key, name: &str) -> String {
     };
     let default = match key.absent {
         Absent::Required => "required".to_owned(),
+        Absent::RequiredForMke => "required for MKE".to_owned(),
         Absent::Nothing => "none".to_owned(),
         Absent::Value(value) => format!("`{value}`"),
         Absent::Described(phrase) => phrase.to_owned(),
@@ -121,6 +122,7 @@ fn kind(kind: &Kind) -> String {
         Kind::Share => "number or percentage".to_owned(),
         Kind::Duration => "time".to_owned(),
         Kind::Texts => "list of texts".to_owned(),
+        Kind::Packages => "list of packages".to_owned(),
         Kind::Fingerprints => "list of fingerprints".to_owned(),
         Kind::NodeIds => "list of node ids".to_owned(),
         Kind::Sha256 => "SHA-256".to_owned(),

@@ -6,6 +6,7 @@
 //!
 //! - `document`, `host`, `connection`, `products`: the blocks of launchpad.yaml
 //! - `compatibility`: the blocks of the `--compatibility` file
+//! - `stack`: the levels of software that keys depend on
 //! - `secrets`: finds the values of secret keys in a document
 //! - `json`: generates the JSON Schema
 //! - `markdown`: generates the reference tables
@@ -21,6 +22,7 @@ mod json;
 mod markdown;
 mod products;
 pub(crate) mod secrets;
+mod stack;
 pub(crate) mod suggest;
 #[cfg(test)]
 mod tests;
@@ -31,6 +33,8 @@ pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, KINDS, METADATA, SPEC, UPDA
 pub(crate) use host::{APPLY_HOOKS, FILE, HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};
+pub(crate) use stack::SWARM_KIND;
+pub use stack::Stack;
 
 /// A mapping with a fixed set of keys.
 #[derive(Debug)]
@@ -68,6 +72,8 @@ pub(crate) struct Key {
     pub(crate) is_newer: bool,
     /// Whether the value is specific to one block and therefore cannot be set as a shared default.
     pub(crate) is_own: bool,
+    /// The software without which the key is an error.
+    pub(crate) needs: Stack,
 }
 
 /// The type of a value.
@@ -117,6 +123,8 @@ pub(crate) enum Kind {
     Duration,
     /// A list of strings.
     Texts,
+    /// A list of package names, each with an optional version.
+    Packages,
     /// A list of OpenPGP key fingerprints.
     Fingerprints,
     /// A list of full ids of swarm nodes.
@@ -146,6 +154,8 @@ pub(crate) enum Kind {
 pub(crate) enum Absent {
     /// The key is required.
     Required,
+    /// The key is required, except with `kind: swarm`.
+    RequiredForMke,
     /// The key has no default.
     Nothing,
     /// The key defaults to this YAML value.
@@ -177,6 +187,7 @@ const fn key(name: &'static str, kind: Kind, about: &'static str) -> Key {
         may_be_empty: true,
         is_newer: false,
         is_own: false,
+        needs: Stack::Swarm,
     }
 }
 
@@ -191,6 +202,17 @@ impl Key {
     const fn required(mut self) -> Self {
         self.absent = Absent::Required;
         self.may_be_empty = false;
+        self
+    }
+
+    const fn required_for_mke(mut self) -> Self {
+        self.absent = Absent::RequiredForMke;
+        self.may_be_empty = false;
+        self
+    }
+
+    const fn needs(mut self, stack: Stack) -> Self {
+        self.needs = stack;
         self
     }
 

@@ -1,6 +1,6 @@
 //! Schema of `spec.mcr`, `spec.mke` and `spec.msr`.
 
-use super::{Block, Key, Kind, Support, key, switch};
+use super::{Block, Key, Kind, Stack, Support, key, switch};
 
 const fn without_effect(name: &'static str, kind: Kind, about: &'static str) -> Key {
     key(name, kind, about).support(Support::NoEffect)
@@ -8,17 +8,27 @@ const fn without_effect(name: &'static str, kind: Kind, about: &'static str) -> 
 
 pub(crate) static MCR: Block = Block {
     name: "mcr",
-    title: "Mirantis Container Runtime",
+    title: "The container engine",
     about: "The container runtime of all hosts.",
     keys: &[
         key(
             "channel",
             Kind::Channel,
-            "channel of the package repository (`stable`, `stable-25.0`); it decides the version",
+            "channel of the MCR package repository (`stable`, `stable-25.0`); it decides the version",
         )
-        .required()
+        .required_for_mke()
         .example("stable-25.0"),
+        key(
+            "packages",
+            Kind::Packages,
+            "for `kind: swarm` without a channel: the packages that a host without an engine gets from \
+             its own repositories. An entry can have a version, in the package manager's syntax",
+        )
+        .newer()
+        .otherwise("`docker.io` on Debian and Ubuntu")
+        .example("[docker-ce, docker-ce-cli, containerd.io]"),
         key("repoURL", Kind::Url, "root of the package repository")
+            .needs(Stack::Mcr)
             .value("https://repos.mirantis.com")
             .example("https://packages.example.net"),
         key(
@@ -27,6 +37,7 @@ pub(crate) static MCR: Block = Block {
             "fingerprints of the keys that may sign the packages. By default, the Mirantis repository \
              must use its published key; other repositories can use any key",
         )
+        .needs(Stack::Mcr)
         .example("[DD911E995A64A202E85907D6BC14F10B6D085F96]"),
         key(
             "installURLWindows",
@@ -35,12 +46,14 @@ pub(crate) static MCR: Block = Block {
              file",
         )
         .value("https://get.mirantis.com/install.ps1")
+        .needs(Stack::Mke)
         .example("./install.ps1"),
         key(
             "installURLWindowsChecksum",
             Kind::Sha256,
             "SHA-256 that the Windows installer must have",
         )
+        .needs(Stack::Mke)
         .example("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"),
         key(
             "license",
@@ -48,11 +61,13 @@ pub(crate) static MCR: Block = Block {
             "text of the engine's license. It is written to every host, and engines read it when they \
              start",
         )
+        .needs(Stack::Mcr)
         .example("\"${MCR_LICENSE}\""),
         switch(
             "prune",
             "`reset` also removes the engine's data and `daemon.json`",
-        ),
+        )
+        .needs(Stack::Mcr),
         key(
             "swarmInstallFlags",
             Kind::Flags,

@@ -77,7 +77,7 @@ fn minimal_block(block: &Block) -> Json {
     let required = block
         .keys
         .iter()
-        .filter(|key| matches!(key.absent, Absent::Required));
+        .filter(|key| matches!(key.absent, Absent::Required | Absent::RequiredForMke));
     let each = required.map(|key| (key.name.to_owned(), schema_of::read(key.example, &key.kind)));
     Json::Object(each.collect())
 }
@@ -97,6 +97,10 @@ fn document(placed: &Placed, yaml: &str) -> (String, String) {
         },
     });
     let path = placed.path().replace("[]", "[0]");
+    if path == "spec.mcr.packages" || yaml == "swarm" {
+        root["kind"] = "swarm".into();
+        root["spec"] = json!({"hosts": root["spec"]["hosts"], "mcr": {}});
+    }
     let ways = ["ssh", "openSSH", "winRM", "localhost"];
     let way = path.strip_prefix("spec.hosts[0].").unwrap_or_default();
     let way = way.split('.').next().unwrap_or_default();
@@ -148,6 +152,10 @@ fn valid_values(kind: &Kind) -> Vec<String> {
         Kind::Share => texts(&["3", "'3'", "10%"]),
         Kind::Duration => texts(&["90", "90s", "1h30m"]),
         Kind::Texts => texts(&["[]", "[a, 1, true]"]),
+        Kind::Packages => texts(&[
+            "[]",
+            "['docker-ce=5:27.3.1-1~debian.12*', docker-ce-3:27.3.1, g++]",
+        ]),
         Kind::NodeIds => texts(&["[]", "[qhsk9kz506vb5a9wr7o5u5mkz]"]),
         Kind::Fingerprints => vec![
             "[]".to_owned(),
@@ -199,6 +207,14 @@ fn invalid_values(kind: &Kind) -> Vec<String> {
         Kind::Share => texts(&["0", "0%", "-1", "1.5", "all", "[1]"]),
         Kind::Duration => texts(&["5d", "1h30", "-1s", "[1]"]),
         Kind::Texts => texts(&["a", "[[a]]", "{a: b}"]),
+        Kind::Packages => texts(&[
+            "a",
+            "[--purge]",
+            "[docker.io-]",
+            "[a b]",
+            "[./a.deb]",
+            "[[a]]",
+        ]),
         Kind::NodeIds => texts(&["a", "[w3]", "[qhsk9kz506vb]"]),
         Kind::Fingerprints => texts(&["a", "[6D085F96]", "[[a]]"]),
         Kind::Sha256 => texts(&["00ff", "[a]"]),
@@ -289,7 +305,7 @@ fn decoders_and_schema_reject_missing_and_unknown_keys() {
             .and_then(Json::as_object_mut)
             .unwrap();
         block.remove(placed.key.name);
-        if matches!(placed.key.absent, Absent::Required) {
+        if matches!(placed.key.absent, Absent::Required | Absent::RequiredForMke) {
             let text = root.to_string();
             let is_reported = load_messages(&text)
                 .iter()

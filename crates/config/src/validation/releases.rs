@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::model::config::Config;
-use crate::model::mcr::Mcr;
+use crate::model::mcr::{Channel, Mcr};
 use crate::model::mke::Mke;
 use crate::model::msr::Msr;
 use crate::parsing::flags::Flags;
@@ -26,9 +26,9 @@ pub struct Incompatibility {
 pub(crate) fn incompatibility(
     compatibility: &Compatibility,
     mke: &Mke,
-    mcr: &Mcr,
+    mcr: &Channel,
 ) -> Option<Incompatibility> {
-    let (version, channel) = (&mke.version, &mcr.channel);
+    let (version, channel) = (&mke.version, &mcr.name);
     if version.major() != 3 || mcr.keeps_engine {
         return None;
     }
@@ -67,10 +67,10 @@ pub(crate) fn misfit_of_msr(
     compatibility: &Compatibility,
     msr: &Msr,
     mke: &Mke,
-    mcr: &Mcr,
+    mcr: &Channel,
 ) -> Option<Incompatibility> {
-    let engine = engine_of(&mcr.channel).filter(|_| !mcr.keeps_engine);
-    let (version, channel) = (&msr.version, &mcr.channel);
+    let engine = engine_of(&mcr.name).filter(|_| !mcr.keeps_engine);
+    let (version, channel) = (&msr.version, &mcr.name);
     let (message, hint) = match compatibility.fits_msr(version, engine.as_ref(), &mke.version) {
         MsrFit::Yes => return None,
         MsrFit::NewEngine(until) => (
@@ -107,7 +107,7 @@ pub(crate) fn misfit_of_msr(
 pub(crate) fn newer_than_known(
     compatibility: &Compatibility,
     mke: &Mke,
-    mcr: &Mcr,
+    mcr: &Channel,
     msr: Option<&Msr>,
 ) -> Vec<(&'static str, String)> {
     let message = |product: &str, wanted: &dyn std::fmt::Display, known: String| {
@@ -117,7 +117,7 @@ pub(crate) fn newer_than_known(
     };
     let of_mke = compatibility.mke_before(&mke.version);
     let of_mke = of_mke.map(|known| ("spec.mke.version", message("MKE", &mke.version, known)));
-    let engine = engine_of(&mcr.channel).filter(|_| !mcr.keeps_engine);
+    let engine = engine_of(&mcr.name).filter(|_| !mcr.keeps_engine);
     let of_engine = engine.and_then(|engine| {
         let known = compatibility.engine_before(&engine)?;
         Some(("spec.mcr.channel", message("MCR", &engine.major(), known)))
@@ -133,39 +133,45 @@ impl Mcr {
     /// Returns the highest engine version that the channel name allows. If the name has no patch
     /// number (`25.0`), the result sorts after every real patch release.
     pub fn newest_engine(&self) -> Option<Version> {
-        engine_of(&self.channel)
+        engine_of(&self.channel()?.name)
     }
 }
 
 impl Config {
     /// Returns the known incompatibility between MKE and the channel's engines, if any.
     pub fn incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
-        incompatibility(compatibility, &self.mke, &self.mcr)
+        incompatibility(compatibility, self.mke.as_ref()?, self.mcr.channel()?)
     }
 
     /// Returns the known incompatibility of MSR with MKE or the channel's engines, if any.
     pub fn msr_incompatibility(&self, compatibility: &Compatibility) -> Option<Incompatibility> {
         let msr = self.msr.as_ref()?;
-        misfit_of_msr(compatibility, msr, &self.mke, &self.mcr)
+        misfit_of_msr(compatibility, msr, self.mke.as_ref()?, self.mcr.channel()?)
     }
 
     /// Describes the configured releases that are past their end of life at `now`, which is the time
     /// since the Unix epoch.
     pub fn ended_releases(&self, compatibility: &Compatibility, now: Duration) -> Vec<String> {
         let msr = self.msr.as_ref().map(|msr| &msr.version);
-        compatibility.ended(&self.mke.version, msr, now)
+        let mke = self.mke.iter();
+        mke.flat_map(|mke| compatibility.ended(&mke.version, msr, now))
+            .collect()
     }
 
     /// Returns the configured releases that are missing from the compatibility data.
     pub fn unknown_releases(&self, compatibility: &Compatibility) -> Vec<String> {
-        let version = &self.mke.version;
-        let channel = &self.mcr.channel;
-        let is_listed = match version_in(channel) {
+        let mke = self.mke.as_ref().map(|mke| &mke.version);
+        let mke = mke.filter(|version| !compatibility.knows_mke(version));
+        let mke = mke.map(|version| format!("MKE {version}"));
+        let is_listed = |name: &str| match version_in(name) {
             Some(version) => compatibility.knows_channel(version),
-            None => ["stable", "test"].contains(&channel.as_str()),
+            None => ["stable", "test"].contains(&name),
         };
-        let mke = (!compatibility.knows_mke(version)).then(|| format!("MKE {version}"));
-        let mcr = (!is_listed).then(|| format!("the channel `{channel}` of MCR"));
+        let mcr = self
+            .mcr
+            .channel()
+            .filter(|channel| !is_listed(&channel.name));
+        let mcr = mcr.map(|channel| format!("the channel `{}` of MCR", channel.name));
         let msr = self.msr.as_ref().map(|msr| &msr.version);
         let msr = msr.filter(|version| !compatibility.knows_msr(version));
         let msr = msr.map(|version| format!("MSR {version}"));

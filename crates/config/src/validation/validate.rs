@@ -11,11 +11,12 @@ use crate::model::address::{self, Network};
 use crate::model::connection;
 use crate::model::engine;
 use crate::model::host::{Host, Role};
+use crate::model::mcr::Mcr;
 use crate::model::networks::{POD_FLAG, POOL_FLAG, free_pool, networks_of, new_pools, overlaps};
 use crate::model::partial::PartialConfig;
 use crate::parsing::flags::Flags;
-use crate::releases::channel;
 use crate::releases::compatibility::Compatibility;
+use crate::schema::Stack;
 use crate::text::node::{self, Node};
 use crate::text::shown::quoted;
 use crate::text::source::Span;
@@ -26,12 +27,16 @@ pub(crate) fn check(config: &PartialConfig, root: &Node, problems: &Problems, wo
     let check = Check { root, problems };
     check.manager(config);
     check.parity(config);
-    check.windows(config);
     check.client_certificates(config);
     check.duplicates(config);
     check.host_names(config);
-    check.registry(config);
-    check.kind(config);
+    if Stack::of(root).has(Stack::Mke) {
+        check.windows(config);
+        check.registry(config);
+        check.kind(config);
+    } else {
+        check.swarm_hosts(config);
+    }
     check.controller_port(config);
     check.names(config);
     check.pod_network(config);
@@ -128,6 +133,28 @@ impl Check<'_> {
             let path = format!("{}.role", host.path());
             let problem = self.error(Code::WindowsRole, &path, message);
             let hint = "use a Linux host, or set `role: worker`";
+            self.problems.add(problem.hint(hint));
+        }
+    }
+
+    /// Rejects the hosts that only a cluster with MKE can have.
+    fn swarm_hosts(&self, config: &PartialConfig) {
+        for host in &config.hosts {
+            let (key, message, hint) = match (&host.connection, host.role) {
+                (Endpoint::WinRm(_), _) => (
+                    "winRM",
+                    "`kind: swarm` does not support Windows hosts",
+                    "use a Linux host",
+                ),
+                (_, Role::Msr) => (
+                    "role",
+                    "`kind: swarm` has only managers and workers",
+                    "set `role: worker`, or change `kind`",
+                ),
+                _ => continue,
+            };
+            let path = node::key_path(&host.path(), key);
+            let problem = self.error(Code::NotForKind, &path, message);
             self.problems.add(problem.hint(hint));
         }
     }
@@ -299,13 +326,15 @@ impl Check<'_> {
 
     /// Checks `mcrConfig` keys. An engine fails to start with a setting that it does not support.
     fn engine_settings(&self, config: &PartialConfig) {
-        let Some(mcr) = &config.mcr else { return };
+        let unset = Mcr::default();
+        let mcr = config.mcr.as_ref().unwrap_or(&unset);
         // If the installed engine is kept, its version is unknown.
-        let major = channel::major(&mcr.channel).filter(|_| !mcr.keeps_engine);
+        let major = mcr.major().filter(|_| !mcr.keeps_engines());
         for host in &config.hosts {
             let block = node::key_path(&host.path(), "mcrConfig");
             for (key, value) in &host.mcr_config {
-                let Some((code, message, hint)) = engine::misnamed(key, value, &mcr.channel, major)
+                let Some((code, message, hint)) =
+                    engine::misnamed(key, value, mcr.channel_name(), major)
                 else {
                     continue;
                 };
@@ -326,7 +355,8 @@ impl Check<'_> {
 
     /// Warns about an incompatible channel. The MKE installer rejects engines that are too old.
     fn releases(&self, config: &PartialConfig, compatibility: &Compatibility) {
-        let (Some(mke), Some(mcr)) = (&config.mke, &config.mcr) else {
+        let channel = config.mcr.as_ref().and_then(Mcr::channel);
+        let (Some(mke), Some(mcr)) = (&config.mke, channel) else {
             return;
         };
         if let Some(incompatibility) = releases::incompatibility(compatibility, mke, mcr) {
@@ -378,12 +408,11 @@ impl Check<'_> {
 
     /// Checks that the pod network does not overlap the swarm's address pools.
     fn pod_network(&self, config: &PartialConfig) {
-        let (Some(mke), Some(mcr)) = (&config.mke, &config.mcr) else {
-            return;
-        };
-        self.networks(&mke.install_flags, "spec.mke.installFlags", POD_FLAG);
+        let Some(mcr) = &config.mcr else { return };
         let swarm_flags = &mcr.swarm_install_flags;
         self.networks(swarm_flags, "spec.mcr.swarmInstallFlags", POOL_FLAG);
+        let Some(mke) = &config.mke else { return };
+        self.networks(&mke.install_flags, "spec.mke.installFlags", POD_FLAG);
         // A new swarm is automatically given a pool that avoids the pod network.
         if !swarm_flags.has(POOL_FLAG) && free_pool(mke, &[]).is_some() {
             return;

@@ -13,11 +13,12 @@ use crate::model::certificates::CertificateParts;
 use crate::model::config::{Config, Secrets};
 use crate::model::files::HostFile;
 use crate::model::host::{Hooks, Host};
-use crate::model::mcr::Mcr;
+use crate::model::mcr::{Channel, Mcr, PackageSource};
 use crate::model::mke::Mke;
 use crate::model::msr::{Msr, ReplicaIds};
 use crate::model::update::{DRAINS, ENGINES, POLICIES, Share, Update};
 use crate::parsing::flags::Flags;
+use crate::schema::Stack;
 use crate::text::CURRENT;
 use crate::text::node::{self, Node};
 use crate::text::source::SIMULATED;
@@ -55,14 +56,15 @@ fn json(tree: Tree) -> Json {
 fn tree(config: &Config, secrets: Secrets) -> Tree {
     let writer = Writer {
         shown: secrets == Secrets::Shown,
-        keeps_engines: config.mcr.keeps_engine,
+        keeps_engines: config.mcr.keeps_engines(),
+        stack: config.stack(),
         root: &config.document.root,
     };
     let hosts = config.hosts.iter().map(|host| writer.host(host)).collect();
     let mut spec = Map::default();
     spec.put("hosts", Tree::List(hosts));
     spec.put("mcr", writer.mcr(&config.mcr));
-    spec.put("mke", writer.mke(&config.mke));
+    spec.some("mke", config.mke.as_ref().map(|mke| writer.mke(mke)));
     spec.some("msr", config.msr.as_ref().map(|msr| writer.msr(msr)));
     let mut cluster = Map::default();
     cluster.put("prune", switch(config.cluster.prune));
@@ -70,7 +72,7 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     let remove = Vec::from_iter(config.cluster.remove.iter().map(|id| plain(id)));
     cluster.some("remove", (!remove.is_empty()).then_some(Tree::List(remove)));
     spec.put("cluster", cluster.done());
-    spec.put("update", update(&config.update));
+    spec.put("update", update(&config.update, config.stack()));
     spec.some("backup", backup(&config.backup));
     let mut metadata = Map::default();
     metadata.put("name", plain(&config.name));
@@ -102,7 +104,7 @@ fn mask(tree: &mut Tree, secrets: &[SecretString]) {
     }
 }
 
-fn update(update: &Update) -> Tree {
+fn update(update: &Update, stack: Stack) -> Tree {
     let mut map = Map::default();
     let share = update.max_unavailable.map(|share| match share {
         Share::Hosts(hosts) => number(hosts),
@@ -122,7 +124,9 @@ fn update(update: &Update) -> Tree {
         "ignoreWorkloads",
         (!ignored.is_empty()).then_some(Tree::List(ignored)),
     );
-    map.put("mcr", word(&ENGINES, update.mcr));
+    if stack.has(Stack::Mcr) {
+        map.put("mcr", word(&ENGINES, update.mcr));
+    }
     map.done()
 }
 
@@ -209,6 +213,8 @@ struct Writer<'c> {
     shown: bool,
     /// The current format can say this only for each host.
     keeps_engines: bool,
+    /// Keys that need more than this are omitted, because they would not load.
+    stack: Stack,
     root: &'c Node,
 }
 
@@ -287,10 +293,10 @@ impl Writer<'_> {
         map.put("sudooverride", switch(host.sudooverride));
         let password = host.sudo_password.as_ref();
         map.some("sudoPassword", password.map(|it| self.secret(it)));
-        map.put(
-            "mcrupgradeskip",
-            switch(host.mcrupgradeskip || self.keeps_engines),
-        );
+        if self.stack.has(Stack::Mcr) {
+            let is_kept = host.mcrupgradeskip || self.keeps_engines;
+            map.put("mcrupgradeskip", switch(is_kept));
+        }
         map.done()
     }
 
@@ -450,26 +456,42 @@ impl Writer<'_> {
 
     fn mcr(&self, mcr: &Mcr) -> Tree {
         let mut map = Map::default();
-        map.put("channel", plain(&mcr.channel));
-        map.put("repoURL", self.maybe_secret(&mcr.repo_url, ""));
-        let keys = mcr.repo_keys.iter().map(|key| plain(key)).collect();
-        map.some(
-            "repoKeys",
-            (!mcr.repo_keys.is_empty()).then_some(Tree::List(keys)),
-        );
-        map.put(
-            "installURLWindows",
-            self.maybe_secret(&mcr.install_url_windows, ""),
-        );
-        let sha256 = mcr.installer_sha256.as_deref().map(plain);
-        map.some("installURLWindowsChecksum", sha256);
-        map.some("license", mcr.license.as_ref().map(|it| self.secret(it)));
-        map.put("prune", switch(mcr.prune));
+        match &mcr.source {
+            PackageSource::Channel(channel) => self.channel(&mut map, channel),
+            PackageSource::Packages(names) => {
+                map.put(
+                    "packages",
+                    Tree::List(names.iter().map(|name| plain(name)).collect()),
+                );
+            }
+            PackageSource::Distribution => {}
+        }
         map.some("swarmInstallFlags", self.flags(&mcr.swarm_install_flags));
         let commands = &mcr.swarm_update_commands;
         let commands = self.texts(commands, "spec.mcr.swarmUpdateCommands");
         map.some("swarmUpdateCommands", commands);
         map.done()
+    }
+
+    fn channel(&self, map: &mut Map, channel: &Channel) {
+        map.put("channel", plain(&channel.name));
+        map.put("repoURL", self.maybe_secret(&channel.repo_url, ""));
+        let keys = channel.repo_keys.iter().map(|key| plain(key)).collect();
+        map.some(
+            "repoKeys",
+            (!channel.repo_keys.is_empty()).then_some(Tree::List(keys)),
+        );
+        if self.stack.has(Stack::Mke) {
+            let installer = self.maybe_secret(&channel.install_url_windows, "");
+            map.put("installURLWindows", installer);
+        }
+        let sha256 = channel.installer_sha256.as_deref().map(plain);
+        map.some("installURLWindowsChecksum", sha256);
+        map.some(
+            "license",
+            channel.license.as_ref().map(|it| self.secret(it)),
+        );
+        map.put("prune", switch(channel.prune));
     }
 
     fn mke(&self, mke: &Mke) -> Tree {

@@ -109,8 +109,9 @@ fn reads_every_product_key() {
         ("prod-east", "mke+msr")
     );
     let mcr = &config.mcr;
-    assert_eq!(mcr.channel, "stable-25.0");
-    assert!(mcr.prune && mcr.license.is_none());
+    let channel = config.expect_channel();
+    assert_eq!(channel.name, "stable-25.0");
+    assert!(channel.prune && channel.license.is_none());
     assert_eq!(
         mcr.swarm_install_flags.value("--default-addr-pool"),
         Some("172.30.0.0/16")
@@ -119,7 +120,7 @@ fn reads_every_product_key() {
         mcr.swarm_update_commands,
         ["swarm update --cert-expiry 720h"]
     );
-    let mke = &config.mke;
+    let mke = config.expect_mke();
     assert_eq!(mke.version.as_str(), "3.8.10");
     assert_eq!(mke.image_repo, "docker.io/mirantis");
     assert!(!mke.has_custom_repo());
@@ -146,7 +147,7 @@ fn reads_every_product_key() {
     assert_eq!(msr.replica_ids, ReplicaIds::Sequential);
     assert_eq!(shown(msr.certificates.ca.data.as_ref()), "CA");
     assert!(config.cluster.prune);
-    assert_eq!(config.mke_url(), "https://mke.example.net:8443/");
+    assert_eq!(config.mke_url().unwrap(), "https://mke.example.net:8443/");
     assert_eq!(
         summaries(&loaded.warnings.into()),
         [

@@ -757,7 +757,7 @@ fn rejects_unquoted_pem_data_in_a_flag() {
     );
     assert!(!problems.to_string().contains("hunter2"), "{problems}");
     let config = Machine::default().config(&document("", "", &pem("\""), ""));
-    assert!(config.mke.install_flags.has("--dtr-cert"));
+    assert!(config.expect_mke().install_flags.has("--dtr-cert"));
 }
 
 #[test]

@@ -52,9 +52,12 @@ fn complete_input_produces_no_todo_warnings() {
         .var("MKE_ADMIN_PASSWORD", "x")
         .config(&text);
     assert_eq!(config.name, "prod-east");
-    assert_eq!(config.mcr.channel, "stable-29.8.0");
-    assert_eq!(config.mke.install_flags.values("--san"), ["10.0.0.1"]);
-    assert_eq!(config.mke.admin_username.as_deref(), Some("admin"));
+    assert_eq!(config.expect_channel().name, "stable-29.8.0");
+    assert_eq!(
+        config.expect_mke().install_flags.values("--san"),
+        ["10.0.0.1"]
+    );
+    assert_eq!(config.expect_mke().admin_username.as_deref(), Some("admin"));
 }
 
 #[test]

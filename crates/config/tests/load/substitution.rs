@@ -19,7 +19,11 @@ fn machine() -> Machine {
 fn expand(written: &str) -> String {
     let line = format!("adminUsername: '{written}x'");
     let config = machine().config(&document("", "", &line, ""));
-    let name = config.mke.admin_username.unwrap_or_default();
+    let name = config
+        .expect_mke()
+        .admin_username
+        .clone()
+        .unwrap_or_default();
     name.strip_suffix('x').unwrap_or(&name).to_owned()
 }
 
@@ -86,7 +90,7 @@ fn warns_at_the_position_of_an_unsupported_operator() {
 
     let loaded = machine.load(text).unwrap();
 
-    let password = loaded.config.mke.admin_password.unwrap();
+    let password = loaded.config.expect_mke().admin_password.clone().unwrap();
     assert_eq!(password.expose_secret(), "correct-horse");
     let warnings = Diagnostics::from(loaded.warnings);
     let places: Vec<_> = warnings
@@ -110,7 +114,7 @@ fn an_incomplete_expression_at_the_end_is_literal() {
     for (written, value) in [("x$", "x$"), ("x$_", "x$_"), ("x${_", "x${_")] {
         let line = format!("adminUsername: '{written}'");
         let config = machine().config(&document("", "", &line, ""));
-        assert_eq!(config.mke.admin_username.as_deref(), Some(value));
+        assert_eq!(config.expect_mke().admin_username.as_deref(), Some(value));
     }
 }
 
@@ -144,7 +148,11 @@ fn expanded_values_are_not_parsed_as_yaml() {
         ] {
             let line = line.trim_matches(['{', '}']).to_owned();
             let config = machine.config(&document("", "", &line, ""));
-            assert_eq!(config.mke.admin_username.as_deref(), Some(value), "{line}");
+            assert_eq!(
+                config.expect_mke().admin_username.as_deref(),
+                Some(value),
+                "{line}"
+            );
         }
     }
 }
@@ -174,15 +182,15 @@ fn expanded_values_are_converted_to_the_field_type() {
 
     let host = &config.hosts[0];
     assert_eq!(host.role, Role::Manager);
-    assert!(host.sudodocker && !host.sudooverride && config.mcr.prune);
+    assert!(host.sudodocker && !host.sudooverride && config.mcr.prunes());
     assert!(matches!(&host.connection, Endpoint::Ssh(ssh) if ssh.port == Some(2222)));
     assert_eq!(
         serde_json::to_value(&host.mcr_config).unwrap(),
         json!({"mtu": 2222, "debug": true, "runtimes": {"name": "a-2222", "list": [3]}})
     );
-    assert_eq!(config.mke.nodes_health_retry, 3);
-    assert_eq!(config.mke.controller_port(), 2222);
-    assert_eq!(config.mke.version.as_str(), "3.10");
+    assert_eq!(config.expect_mke().nodes_health_retry, 3);
+    assert_eq!(config.expect_mke().controller_port(), 2222);
+    assert_eq!(config.expect_mke().version.as_str(), "3.10");
     assert_eq!(config.msr.unwrap().replica_ids, ReplicaIds::Sequential);
 }
 
@@ -230,7 +238,7 @@ fn anchored_strings_are_expanded_at_every_alias() {
     let config = machine().config(&text);
 
     assert_eq!(config.hosts[0].environment["B"], "value");
-    assert_eq!(config.mke.admin_username.as_deref(), Some("value"));
+    assert_eq!(config.expect_mke().admin_username.as_deref(), Some("value"));
 }
 
 #[test]

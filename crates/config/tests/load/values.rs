@@ -62,7 +62,11 @@ fn a_version_keeps_its_trailing_zero() {
     let text = document("", "", "", "").replace("3.8.10", "3.10");
 
     assert_eq!(
-        Machine::default().config(&text).mke.version.as_str(),
+        Machine::default()
+            .config(&text)
+            .expect_mke()
+            .version
+            .as_str(),
         "3.10"
     );
 }
@@ -103,7 +107,7 @@ fn null_is_equivalent_to_an_absent_key() {
     ));
 
     assert!(config.hosts[0].environment.is_empty() && config.hosts[0].swarm_address.is_none());
-    assert!(config.msr.is_none() && config.mcr.license.is_none());
+    assert!(config.msr.is_none() && config.expect_channel().license.is_none());
 }
 
 #[test]
@@ -177,9 +181,9 @@ fn variables_cannot_inject_yaml_structure() {
 
     let config = machine.config(&text);
 
-    let password = config.mke.admin_password.as_ref().unwrap();
+    let password = config.expect_mke().admin_password.as_ref().unwrap();
     assert_eq!(password.expose_secret(), "a: b\n- {x: y} # z");
-    assert_eq!(config.mke.admin_username.as_deref(), Some("null"));
+    assert_eq!(config.expect_mke().admin_username.as_deref(), Some("null"));
     assert_eq!(config.hosts[0].environment["A"], "null");
     assert_eq!(config.hosts[0].environment["B"], "a $TRICK $1");
     assert!(config.hosts[0].sudodocker && config.hosts[0].private_interface.is_none());
@@ -233,7 +237,10 @@ fn warns_about_nested_variable_defaults() {
         ))
         .unwrap();
 
-    assert_eq!(loaded.config.mke.admin_username.as_deref(), Some("x}"));
+    assert_eq!(
+        loaded.config.expect_mke().admin_username.as_deref(),
+        Some("x}")
+    );
     assert_eq!(
         loaded.warnings[0].message,
         "a default must be either text or one variable, not both"
@@ -252,11 +259,19 @@ fn extracts_admin_credentials_from_flags() {
     ] {
         let config = Machine::default().config(&document("", "", mke, ""));
 
-        assert_eq!(config.mke.admin_username.as_deref(), Some("ops"), "{mke}");
-        let password = config.mke.admin_password.as_ref().unwrap();
+        assert_eq!(
+            config.expect_mke().admin_username.as_deref(),
+            Some("ops"),
+            "{mke}"
+        );
+        let password = config.expect_mke().admin_password.as_ref().unwrap();
         assert_eq!(password.expose_secret(), "p w", "{mke}");
-        assert_eq!(config.mke.install_flags.shell_words(), ["--san=x"], "{mke}");
-        assert!(config.mke.upgrade_flags.is_empty(), "{mke}");
+        assert_eq!(
+            config.expect_mke().install_flags.shell_words(),
+            ["--san=x"],
+            "{mke}"
+        );
+        assert!(config.expect_mke().upgrade_flags.is_empty(), "{mke}");
     }
 }
 
@@ -285,7 +300,7 @@ fn rejects_empty_variables_in_admin_credentials() {
         "",
     ] {
         let config = machine.config(&document("", "", mke, ""));
-        assert!(config.mke.admin_password.is_none(), "{mke}");
+        assert!(config.expect_mke().admin_password.is_none(), "{mke}");
     }
     let unset = machine.problems(document("", "", "adminPassword: $UNSET", ""));
     assert_eq!(unset.items.len(), 1, "{unset}");
@@ -325,7 +340,7 @@ fn rejects_conflicting_or_invalid_admin_flags() {
 fn derives_the_mke_url_from_the_configuration() {
     let url = |mke: &str, address: &str, spec: &str| {
         let text = document("", "", mke, spec).replace("10.0.0.1", address);
-        Machine::default().config(&text).mke_url()
+        Machine::default().config(&text).mke_url().unwrap()
     };
 
     assert_eq!(url("", "10.0.0.1", ""), "https://10.0.0.1/");
@@ -352,7 +367,7 @@ fn derives_the_mke_url_from_the_configuration() {
 fn old_versions_default_to_the_legacy_image_repository() {
     let repository = |version: &str, mke: &str| {
         let text = document("", "", mke, "").replace("3.8.10", version);
-        let mke = Machine::default().config(&text).mke;
+        let mke = Machine::default().config(&text).mke.unwrap();
         (mke.image_repo.clone(), mke.has_custom_repo())
     };
 
@@ -405,10 +420,10 @@ proptest! {
 
         let config = machine.config(&document("", "", "adminPassword: ${V}\nadminUsername: a", ""));
 
-        let password = config.mke.admin_password.as_ref().map(|it| it.expose_secret().to_owned());
+        let password = config.expect_mke().admin_password.as_ref().map(|it| it.expose_secret().to_owned());
         // A password loses only its final line ends.
         prop_assert_eq!(password.unwrap_or_default(), value.trim_end_matches('\n'));
-        prop_assert_eq!(config.mke.admin_username.as_deref(), Some("a"));
+        prop_assert_eq!(config.expect_mke().admin_username.as_deref(), Some("a"));
     }
 
     #[test]
@@ -445,7 +460,7 @@ fn key_fingerprints_may_contain_spaces_and_lowercase_letters() {
     let config = machine.config(&text);
 
     assert_eq!(
-        config.mcr.repo_keys,
+        config.expect_channel().repo_keys,
         [
             "DD911E995A64A202E85907D6BC14F10B6D085F96".to_owned(),
             "AB".repeat(32)

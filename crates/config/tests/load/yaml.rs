@@ -59,7 +59,7 @@ fn loads_json_documents() {
         format!("\t{text}\n\n"),
     ] {
         let config = Machine::default().config(&text);
-        assert_eq!(config.mke.nodes_health_retry, 3);
+        assert_eq!(config.expect_mke().nodes_health_retry, 3);
         assert_eq!(config.hosts[0].mcr_config["mtu"], 1400);
     }
 }
@@ -100,7 +100,10 @@ fn preserves_backslashes_in_windows_paths() {
             "\\\\server\\share"
         ]
     );
-    assert_eq!(config.mcr.install_url_windows, "C:\\mirror\\install.ps1");
+    assert_eq!(
+        config.expect_channel().install_url_windows,
+        "C:\\mirror\\install.ps1"
+    );
 }
 
 #[test]

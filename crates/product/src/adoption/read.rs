@@ -87,7 +87,7 @@ async fn gather(host: &Host, address: &str, mark: &str, port: u16) -> Result<Fac
     let discovery = Discovery {
         mark,
         sudo: Sudo::of(host, false).await.map_err(failed)?,
-        controller_port: port,
+        controller_port: Some(port),
         replica_port: HTTPS_PORT,
         data_root: LINUX.data_root,
     };

@@ -166,7 +166,7 @@ impl Observe<ClusterDomain> for RecordAnswers {
 }
 
 fn has_kubernetes(run: &Run) -> bool {
-    !run.config.mke.install_flags.is_on("--swarm-only")
+    !run.config.expect_mke().install_flags.is_on("--swarm-only")
 }
 
 /// Returns the [`PARTS`] of the output of the discovery script, with a constant marker.
@@ -278,7 +278,7 @@ async fn ask_mke(
         answers.insert(Question::Login, answer);
         return Ok(());
     }
-    let token = match Credentials::of(&run.config.mke) {
+    let token = match Credentials::of(run.config.expect_mke()) {
         Ok(credentials) => log_in(&api, host, credentials, REQUEST_TIMEOUT).await,
         Err(missing) => {
             answers.insert(Question::Login, Answer::NotAsked(missing.to_string()));
@@ -312,7 +312,7 @@ async fn ask_as_administrator(
                 .await,
         )
     };
-    let controller = run.config.mke.controller_port();
+    let controller = run.config.expect_mke().controller_port();
     answers.insert(
         Question::MkeNodes,
         send(controller, Method::GET, api::nodes::PATH.to_owned()).await,
@@ -329,7 +329,7 @@ async fn ask_as_administrator(
             Answer::Text("a TOML document".to_owned())
         }),
     );
-    let ports = has_kubernetes(run).then(|| kubernetes::ports(&run.config.mke));
+    let ports = has_kubernetes(run).then(|| kubernetes::ports(run.config.expect_mke()));
     for port in ports.into_iter().flatten() {
         let resources = send(port, Method::GET, RESOURCES.to_owned()).await;
         let is_served =
@@ -373,7 +373,7 @@ async fn help(run: &Run, host: &Host, facts: &Facts, command: &str) -> Answer {
 }
 
 fn no_image(run: &Run, facts: &Facts) -> Answer {
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let version = facts.mke.proxy_version.as_deref();
     let image = MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()));
     Answer::NotAsked(format!(

@@ -265,7 +265,7 @@ impl Phase<ClusterDomain> for BackUpMke {
         };
         let change = BackUp {
             version: version.to_owned(),
-            image: format!("{}/ucp:{version}", run.config.mke.image_repo),
+            image: format!("{}/ucp:{version}", run.config.expect_mke().image_repo),
         };
         let why = match self.reason {
             Reason::Requested | Reason::Replaced | Reason::Salvaged => REQUESTED,

@@ -58,7 +58,7 @@ impl AttemptError {
 pub(crate) async fn fetch(cx: &Context<ClusterDomain>, connecting: &Connecting) -> Fetched {
     let run: &Run = &cx.run;
     let for_all = |id, failure| Err(BTreeMap::from([(id, failure)]));
-    let credentials = match Credentials::of(&run.config.mke) {
+    let credentials = match Credentials::of(run.config.expect_mke()) {
         Ok(credentials) => credentials,
         Err(error) => return for_all(HostId(0), refused(&error)),
     };
@@ -183,7 +183,7 @@ impl Downloader<'_> {
 
     /// Returns the trusted CAs: the cluster's CA, plus the user's CA if one is configured.
     async fn ca(&self, host: &Host, facts: &Facts, version: &str) -> Result<String, AttemptError> {
-        let mke = &self.run.config.mke;
+        let mke = self.run.config.expect_mke();
         let wanted = self.run.mke_installer();
         let running = installer_names(self.run, version).into_iter();
         let mut images = vec![wanted.clone()];
@@ -218,7 +218,7 @@ impl Downloader<'_> {
         names.push(self.run.host_config(id).address().to_owned());
         names.push(facts.network.internal_address.clone());
         names.push(facts.system.hostname.clone());
-        let url = config.mke_url();
+        let url = config.mke_url().unwrap_or_default();
         let authority = url.trim_start_matches("https://").trim_end_matches('/');
         let api = client_with(self.run, (id, Some(facts)), ca, &names).await?;
         Ok(api.addressed_as(authority.to_owned()))

@@ -1,12 +1,13 @@
 //! The phases of `apply` and `plan`, and their order in a healthy and in a damaged cluster.
 
-use config::Role;
-use phase::{Check, Manager, Repair};
+use config::Stack::{Mcr, Mke, Swarm};
+use config::{Role, Stack};
+use phase::{Manager, Repair};
 
 use crate::archive::stored_backup::Reason;
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
-use crate::commands::lists::{self, List};
+use crate::commands::lists::{self, Checks, List, Observers};
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
@@ -40,29 +41,37 @@ use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::prune;
 use crate::workloads::has_open_record;
 
-pub fn apply(connecting: Connecting, backups: Option<Backups>) -> Manager<ClusterDomain> {
+pub fn apply(
+    stack: Stack,
+    connecting: Connecting,
+    backups: Option<Backups>,
+) -> Manager<ClusterDomain> {
     let back_up = BackUpMke {
         reason: Reason::Upgrade,
         backups,
     };
-    let checks: Vec<Box<dyn Check<ClusterDomain>>> = vec![
-        Box::new(ValidateFacts),
-        Box::new(ValidateHosts),
-        Box::new(ValidateBundle),
-        Box::new(back_up.clone()),
+    let checks: Checks = vec![
+        (Swarm, Box::new(ValidateFacts)),
+        (Swarm, Box::new(ValidateHosts)),
+        (Mke, Box::new(ValidateBundle)),
+        (Mke, Box::new(back_up.clone())),
     ];
     let mut base = lists::installing(
+        stack,
         connecting,
         InspectMsr {
             members: true,
             volumes: true,
         },
     );
-    base.observe.push(Box::new(InspectSettings));
-    base.observe.push(Box::new(InspectApiClients));
+    let lookups: Observers = vec![
+        (Mke, Box::new(InspectSettings)),
+        (Mcr, Box::new(InspectApiClients)),
+    ];
+    base.observe.extend(stack.select(lookups));
     Manager {
-        checks,
-        list: list(&back_up, Damage::default()),
+        checks: stack.select(checks),
+        list: stack.select(list(&back_up, Damage::default())),
         repair: Box::new(move |hosts| repair(&back_up, hosts)),
         ..base
     }
@@ -91,8 +100,9 @@ enum Restarts {
 }
 
 fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<ClusterDomain>> {
+    let stack = hosts.run.config.stack();
     if let Some(first) = lists::first_plan(hosts) {
-        return Some(lists::start_engines(first));
+        return Some(lists::start_engines(stack, first));
     }
     let has_lost_node = prune::removes_lost_node(hosts);
     let replicas = remove_msr_replicas::unlisted_replicas(hosts);
@@ -131,54 +141,54 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<ClusterDomain>> {
         restarts,
     };
     Some(Repair {
-        list: list(back_up, damage),
+        list: stack.select(list(back_up, damage)),
         first: None,
     })
 }
 
 fn list(back_up: &BackUpMke, damage: Damage) -> List {
     let mut list: List = vec![
-        Box::new(ValidateClusterHealth),
-        Box::new(FinishMkeUpgrade),
-        Box::new(RunHooks(HookStage::BeforeApply)),
-        Box::new(back_up.clone()),
-        Box::new(BackUpMsr(back_up.clone())),
-        Box::new(LeaveOldSwarm::PrunedHosts),
+        (Mke, Box::new(ValidateClusterHealth)),
+        (Mke, Box::new(FinishMkeUpgrade)),
+        (Swarm, Box::new(RunHooks(HookStage::BeforeApply))),
+        (Mke, Box::new(back_up.clone())),
+        (Mke, Box::new(BackUpMsr(back_up.clone()))),
+        (Swarm, Box::new(LeaveOldSwarm::PrunedHosts)),
     ];
     list.extend(lists::engines());
-    list.push(Box::new(ReturnNodes));
-    list.push(Box::new(RepairMsr));
+    list.push((Swarm, Box::new(ReturnNodes)));
+    list.push((Mke, Box::new(RepairMsr)));
     if damage.has_lost_replica {
-        list.push(Box::new(RemoveMsrReplicas));
+        list.push((Mke, Box::new(RemoveMsrReplicas)));
     }
     if damage.has_lost_node {
-        list.push(Box::new(RemoveNodes::Lost));
+        list.push((Swarm, Box::new(RemoveNodes::Lost)));
     }
     if damage.restarts == Restarts::First {
         list.extend(upgrades());
     }
     list.extend(lists::images_and_swarm(true));
     list.extend::<List>(vec![
-        Box::new(ReconfigureMsr),
-        Box::new(InstallMkeCertificates),
-        Box::new(InstallMke),
-        Box::new(UpgradeMke),
-        Box::new(PromoteNodes),
+        (Mke, Box::new(ReconfigureMsr)),
+        (Mke, Box::new(InstallMkeCertificates)),
+        (Mke, Box::new(InstallMke)),
+        (Mke, Box::new(UpgradeMke)),
+        (Swarm, Box::new(PromoteNodes)),
     ]);
     list.extend(lists::joins());
     list.extend::<List>(vec![
-        Box::new(DemoteNodes),
-        Box::new(Rolling(UpgradeMkeOnWorkers, Role::Worker)),
-        Box::new(Rolling(UpgradeMkeOnWorkers, Role::Msr)),
-        Box::new(UpgradeMsr),
+        (Swarm, Box::new(DemoteNodes)),
+        (Mke, Box::new(Rolling(UpgradeMkeOnWorkers, Role::Worker))),
+        (Mke, Box::new(Rolling(UpgradeMkeOnWorkers, Role::Msr))),
+        (Mke, Box::new(UpgradeMsr)),
     ]);
-    list.push(Box::new(InstallMsr));
-    list.push(Box::new(JoinMsrReplicas));
+    list.push((Mke, Box::new(InstallMsr)));
+    list.push((Mke, Box::new(JoinMsrReplicas)));
     if !damage.has_lost_replica {
         // Healthy replicas count for the quorum until their replacements have joined.
-        list.push(Box::new(RemoveMsrReplicas));
+        list.push((Mke, Box::new(RemoveMsrReplicas)));
     }
-    let removals: List = vec![Box::new(RemoveNodes::All)];
+    let removals: List = vec![(Swarm, Box::new(RemoveNodes::All))];
     let last = match damage.restarts {
         Restarts::First => removals,
         Restarts::AfterJoins => upgrades().into_iter().chain(removals).collect(),
@@ -190,9 +200,12 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
 
 /// Returns the phases that upgrade and restart running engines.
 fn upgrades() -> List {
-    let roles = [Role::Manager, Role::Worker, Role::Msr].into_iter();
-    let upgrades = roles.map(|role| Box::new(Rolling(UpgradeMcr, role)) as _);
-    let mut list: List = vec![Box::new(RunPendingHooks)];
-    list.extend(upgrades.chain(lists::restarts()));
+    let mut list: List = vec![
+        (Swarm, Box::new(RunPendingHooks)),
+        (Mcr, Box::new(Rolling(UpgradeMcr, Role::Manager))),
+        (Mcr, Box::new(Rolling(UpgradeMcr, Role::Worker))),
+        (Mke, Box::new(Rolling(UpgradeMcr, Role::Msr))),
+    ];
+    list.extend(lists::restarts());
     list
 }

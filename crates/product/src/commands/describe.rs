@@ -50,9 +50,9 @@ pub struct MkeStatus {
     pub state: String,
     /// The installed version.
     pub version: Option<String>,
-    /// The configured version.
-    pub wanted_version: String,
-    pub url: String,
+    /// The configured version. `None` for `kind: swarm`, like `url`.
+    pub wanted_version: Option<String>,
+    pub url: Option<String>,
     /// The number of managers that responded to `/_ping` with 200.
     pub managers_healthy: usize,
     /// The number of managers in the configuration.
@@ -143,14 +143,14 @@ pub fn mke_status(hosts: &Hosts) -> MkeStatus {
     let state = match &cluster.mke {
         Mke::Installed(_) => "installed",
         Mke::Absent if hosts.is_empty() => "unknown",
-        Mke::Absent => "not installed",
+        Mke::Absent | Mke::NotWanted => "not installed",
         Mke::Partial => "partly installed",
         Mke::Unknown => "unknown",
     };
     MkeStatus {
         state: state.to_owned(),
         version: cluster.mke_version().map(str::to_owned),
-        wanted_version: run.config.mke.version.to_string(),
+        wanted_version: run.config.mke.as_ref().map(|mke| mke.version.to_string()),
         url: run.config.mke_url(),
         managers_healthy: hosts
             .facts()

@@ -1,4 +1,7 @@
 //! The lists of phases that several commands share.
+//!
+//! Each entry names the software that it needs, and `Stack::select` omits the entries that a cluster
+//! has no use for.
 
 use crate::discovery::gather_facts::{GatherFacts, Use};
 use crate::engine::configure_mcr::ConfigureMcr;
@@ -40,12 +43,15 @@ use crate::swarm::join_swarm::JoinSwarm;
 use crate::swarm::label_nodes::LabelNodes;
 use crate::swarm::record_cluster_name::RecordClusterName;
 use crate::swarm::unlisted_nodes::presumed_node;
-use config::Role;
-use phase::{AnyPhase, FirstPlan, HostId, Manager, Repair};
+use config::Stack::{Mcr, Mke, Swarm};
+use config::{Role, Stack};
+use phase::{AnyPhase, Check, FirstPlan, HostId, Manager, Observe, Repair};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(super) type List = Vec<Box<dyn AnyPhase<ClusterDomain>>>;
+pub(super) type List = Vec<(Stack, Box<dyn AnyPhase<ClusterDomain>>)>;
+pub(super) type Observers = Vec<(Stack, Box<dyn Observe<ClusterDomain>>)>;
+pub(super) type Checks = Vec<(Stack, Box<dyn Check<ClusterDomain>>)>;
 
 /// Returns a command that connects to the hosts, gathers their facts, and cleans up.
 pub fn command(connecting: Connecting, facts_for: Use) -> Manager<ClusterDomain> {
@@ -65,92 +71,106 @@ pub fn command(connecting: Connecting, facts_for: Use) -> Manager<ClusterDomain>
 }
 
 /// Returns a command that also looks up what an installation needs.
-pub(super) fn installing(connecting: Connecting, msr: InspectMsr) -> Manager<ClusterDomain> {
+pub(super) fn installing(
+    stack: Stack,
+    connecting: Connecting,
+    msr: InspectMsr,
+) -> Manager<ClusterDomain> {
     let mut manager = command(connecting, Use::RunWithFiles);
-    manager.observe.push(Box::new(msr));
-    manager.observe.push(Box::new(InspectFiles));
-    manager.observe.push(Box::new(ReadImages));
-    manager.observe.push(Box::new(ProbeSources));
-    manager.observe.push(Box::new(InspectClientAddress));
+    let lookups: Observers = vec![
+        (Mke, Box::new(msr)),
+        (Swarm, Box::new(InspectFiles)),
+        (Mke, Box::new(ReadImages)),
+        (Mcr, Box::new(ProbeSources)),
+        (Swarm, Box::new(InspectClientAddress)),
+    ];
+    manager.observe.extend(stack.select(lookups));
     manager
 }
 
 /// Gives every host its files, an engine and its settings.
 pub(super) fn engines() -> List {
     vec![
-        Box::new(WriteFiles),
-        Box::new(RunHooks(HookStage::AfterFiles)),
-        Box::new(RepeatProbes),
-        Box::new(DisableOldSources),
-        Box::new(PrepareHosts),
-        Box::new(CheckPorts),
-        Box::new(DownloadPackages),
+        (Swarm, Box::new(WriteFiles)),
+        (Swarm, Box::new(RunHooks(HookStage::AfterFiles))),
+        (Mcr, Box::new(RepeatProbes)),
+        (Mcr, Box::new(DisableOldSources)),
+        (Swarm, Box::new(PrepareHosts)),
+        (Swarm, Box::new(CheckPorts)),
+        (Mcr, Box::new(DownloadPackages)),
         // All hosts take part in this phase, so none goes down before the last download has finished.
-        Box::new(ProveSettings),
-        Box::new(ConfigureMcr),
-        Box::new(InstallMcr),
+        (Swarm, Box::new(ProveSettings)),
+        (Swarm, Box::new(ConfigureMcr)),
+        (Swarm, Box::new(InstallMcr)),
     ]
 }
 
 /// Puts the settings and the license into effect.
 pub(super) fn restarts() -> List {
-    let mut list: List = vec![Box::new(InstallMcrLicense)];
+    let mut list: List = vec![(Mcr, Box::new(InstallMcrLicense))];
     list.extend(restart_engines());
     list
 }
 
-fn restart_engines() -> [Box<dyn AnyPhase<ClusterDomain>>; 3] {
-    [Role::Manager, Role::Worker, Role::Msr].map(|role| Box::new(Rolling(RestartMcr, role)) as _)
+fn restart_engines() -> List {
+    vec![
+        (Swarm, Box::new(Rolling(RestartMcr, Role::Manager))),
+        (Swarm, Box::new(Rolling(RestartMcr, Role::Worker))),
+        (Mke, Box::new(Rolling(RestartMcr, Role::Msr))),
+    ]
 }
 
 /// Provides what MKE needs before its installer runs: images, the cloud provider and a swarm.
 pub(super) fn images_and_swarm(with_msr: bool) -> List {
     let mut list: List = vec![
-        Box::new(UploadImages),
-        Box::new(AuthenticateDocker),
-        Box::new(ListMkeImages),
-        Box::new(PullMkeImages),
+        (Mke, Box::new(UploadImages)),
+        (Mke, Box::new(AuthenticateDocker)),
+        (Mke, Box::new(ListMkeImages)),
+        (Mke, Box::new(PullMkeImages)),
     ];
     if with_msr {
-        list.push(Box::new(PullMsrImages));
+        list.push((Mke, Box::new(PullMsrImages)));
     }
-    list.push(Box::new(ConfigureCloudProvider));
-    list.push(Box::new(InitSwarm));
+    list.push((Mke, Box::new(ConfigureCloudProvider)));
+    list.push((Swarm, Box::new(InitSwarm)));
     list
 }
 
 pub(super) fn joins() -> List {
     vec![
-        Box::new(JoinSwarm(Role::Manager)),
-        Box::new(JoinSwarm(Role::Worker)),
-        Box::new(ValidateMkeHealth),
-        Box::new(WaitForNodes),
-        Box::new(ValidateMkeNodes),
+        (Swarm, Box::new(JoinSwarm(Role::Manager))),
+        (Swarm, Box::new(JoinSwarm(Role::Worker))),
+        (Mke, Box::new(ValidateMkeHealth)),
+        (Mke, Box::new(WaitForNodes)),
+        (Mke, Box::new(ValidateMkeNodes)),
     ]
 }
 
 /// Labels the nodes, and runs `last` and then the hooks.
 pub(super) fn finish(last: List) -> List {
-    let mut list: List = vec![Box::new(LabelNodes), Box::new(RecordClusterName)];
+    let mut list: List = vec![
+        (Swarm, Box::new(LabelNodes)),
+        (Swarm, Box::new(RecordClusterName)),
+    ];
     list.extend(last);
-    list.push(Box::new(RunHooks(HookStage::AfterApply)));
+    list.push((Swarm, Box::new(RunHooks(HookStage::AfterApply))));
     list
 }
 
 /// Returns a preliminary plan that gives its hosts a running engine.
-pub(super) fn start_engines(first: FirstPlan) -> Repair<ClusterDomain> {
+pub(super) fn start_engines(stack: Stack, first: FirstPlan) -> Repair<ClusterDomain> {
     let mut list: List = vec![
-        Box::new(RunHooks(HookStage::BeforeApply)),
-        Box::new(WriteFiles),
-        Box::new(RunHooks(HookStage::AfterFiles)),
-        Box::new(DisableOldSources),
-        Box::new(PrepareHosts),
-        Box::new(ConfigureMcr),
-        Box::new(InstallMcr),
+        (Swarm, Box::new(RunHooks(HookStage::BeforeApply))),
+        (Swarm, Box::new(WriteFiles)),
+        (Swarm, Box::new(RunHooks(HookStage::AfterFiles))),
+        (Mcr, Box::new(DisableOldSources)),
+        (Swarm, Box::new(PrepareHosts)),
+        (Swarm, Box::new(ConfigureMcr)),
+        (Swarm, Box::new(InstallMcr)),
     ];
     list.extend(restart_engines());
     Repair {
-        list,
+        list: stack.select(list),
         first: Some(first),
     }
 }

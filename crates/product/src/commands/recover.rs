@@ -6,7 +6,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use config::{Suggest, Version};
+use config::{Stack, Suggest, Version};
 use phase::failure::chain;
 use phase::{Context, Failure, Manager, NextStage, Repair, Roster, Stage};
 
@@ -50,6 +50,7 @@ pub struct Sources {
 }
 
 pub fn recover(
+    stack: Stack,
     connecting: Connecting,
     backups: Backups,
     sources: Sources,
@@ -60,17 +61,18 @@ pub fn recover(
     let origin = chosen.and_then(|backup| backup.origin.clone());
     Manager {
         checks: vec![Box::new(ValidateRecovery(origin))],
-        list: list(rejoin()),
-        repair: Box::new(|hosts| {
+        list: stack.select(list(rejoin())),
+        repair: Box::new(move |hosts| {
             let situation = &hosts.cluster.situation;
             let is_recovering = matches!(situation.swarm, Swarm::Leaderless | Swarm::Forced(_))
                 || !situation.old_managers.listed.is_empty();
             (is_recovering && has_mke(hosts) || situation.needs_restore()).then(|| Repair {
-                list: list(Vec::new()),
+                list: stack.select(list(Vec::new())),
                 first: None,
             })
         }),
         next: Some(Box::new(Recovery {
+            stack,
             connecting,
             backups,
             sources,
@@ -82,18 +84,18 @@ pub fn recover(
 }
 
 fn list(rejoin: List) -> List {
-    let mut list: List = vec![Box::new(ForceNewSwarm)];
+    let mut list: List = vec![(Stack::Swarm, Box::new(ForceNewSwarm))];
     list.extend(rejoin);
-    list.push(Box::new(WaitForWorkers));
-    list.push(Box::new(WaitForMke));
+    list.push((Stack::Swarm, Box::new(WaitForWorkers)));
+    list.push((Stack::Mke, Box::new(WaitForMke)));
     list
 }
 
 fn rejoin() -> List {
     vec![
-        Box::new(LeaveOldSwarm::FormerManagers),
-        Box::new(RejoinManagers),
-        Box::new(WaitForNodes),
+        (Stack::Swarm, Box::new(LeaveOldSwarm::FormerManagers)),
+        (Stack::Swarm, Box::new(RejoinManagers)),
+        (Stack::Mke, Box::new(WaitForNodes)),
     ]
 }
 
@@ -110,6 +112,7 @@ enum RecoveryStage {
 
 #[derive(Clone)]
 struct Recovery {
+    stack: Stack,
     connecting: Connecting,
     backups: Backups,
     sources: Sources,
@@ -159,7 +162,7 @@ impl NextStage<ClusterDomain> for Recovery {
 impl Recovery {
     fn manager(&self, list: List) -> Manager<ClusterDomain> {
         Manager {
-            list,
+            list: self.stack.select(list),
             ..command(self.connecting.clone(), Use::Run)
         }
     }
@@ -176,7 +179,7 @@ impl Recovery {
         let back_up = BackUpCurrentMke::new(Some(self.backups.clone()), Reason::Salvaged);
         (
             Arc::new(self.on_members(hosts)),
-            self.manager(vec![Box::new(back_up)]),
+            self.manager(vec![(Stack::Mke, Box::new(back_up))]),
         )
     }
 
@@ -189,16 +192,23 @@ impl Recovery {
         let backup = self.choose(cx, hosts, &run.inputs.stored_backups).await?;
         let version = backup.version.as_deref().map(Version::parse);
         if let Some(Ok(version)) = version
-            && version != run.config.mke.version
+            && let Some(mke) = &mut run.config.mke
+            && version != mke.version
         {
-            let configured = std::mem::replace(&mut run.config.mke.version, version.clone());
+            let configured = std::mem::replace(&mut mke.version, version.clone());
             let message = format!("restoring MKE {version}; `spec.mke.version` is {configured}");
             let hint = format!("unless you want to upgrade afterwards, set it to {version}");
             cx.warn(None, message, Some(&hint));
         }
         Ok((
             Arc::new(run),
-            restore(self.connecting.clone(), backup, None, self.job()),
+            restore(
+                self.stack,
+                self.connecting.clone(),
+                backup,
+                None,
+                self.job(),
+            ),
         ))
     }
 
@@ -261,7 +271,13 @@ fn running_release(hosts: &Hosts) -> &str {
     let mut facts = hosts.facts().map(|(_, facts)| facts);
     let deployed = facts.find_map(|facts| facts.mke.deployed_version.as_deref());
     let running = hosts.cluster.mke_version().or(deployed);
-    running.unwrap_or(hosts.run.config.mke.version.as_str())
+    let configured = hosts
+        .run
+        .config
+        .mke
+        .as_ref()
+        .map(|mke| mke.version.as_str());
+    running.or(configured).unwrap_or_default()
 }
 
 fn no_backup(hosts: &Hosts, release: &str) -> Failure {

@@ -91,7 +91,7 @@ fn is_gone(facts: &Facts, path: &str) -> bool {
 
 /// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and lists the hosts.
 pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
-    if hosts.run.config.mcr.prune {
+    if hosts.run.config.mcr.prunes() {
         return None;
     }
     let has_data = |facts: &Facts| {
@@ -134,7 +134,7 @@ impl Phase<ClusterDomain> for ReportLeftovers {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Leftovers> {
-        let prune = hosts.run.config.mcr.prune;
+        let prune = hosts.run.config.mcr.prunes();
         let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut first = None;
         for (id, host) in hosts.iter() {

@@ -3,11 +3,12 @@
 //! A reset works on partly installed hosts, needs no internet access, and can be repeated: each
 //! phase does only the remaining work.
 
-use config::Role;
+use config::Stack::{Mcr, Mke, Swarm};
+use config::{Role, Stack};
 use phase::{Check, Finding, HostId, Manager};
 
 use crate::check_id::CheckId;
-use crate::commands::lists::command;
+use crate::commands::lists::{List, command};
 use crate::commands::report_leftovers::{self, ReportLeftovers};
 use crate::diagnosis::{self, Reader};
 use crate::discovery::gather_facts::Use;
@@ -25,22 +26,24 @@ use crate::swarm;
 use crate::swarm::leave_swarm::LeaveSwarm;
 use crate::swarm::unlisted_nodes::presumed_node;
 
-pub fn reset(connecting: Connecting) -> Manager<ClusterDomain> {
+pub fn reset(stack: Stack, connecting: Connecting) -> Manager<ClusterDomain> {
+    let list: List = vec![
+        (Swarm, Box::new(RunHooks(HookStage::BeforeReset))),
+        (Mke, Box::new(UninstallMsr)),
+        (Mke, Box::new(UninstallMke)),
+        (Swarm, Box::new(LeaveSwarm(Role::Worker))),
+        (Swarm, Box::new(LeaveSwarm(Role::Manager))),
+        // Without a channel, the engine stays, and with it the files and variables that it may need.
+        (Mcr, Box::new(UninstallMcr)),
+        (Mcr, Box::new(CleanUpHosts)),
+        (Swarm, Box::new(RunHooks(HookStage::AfterReset))),
+        // The hooks may use these files.
+        (Mcr, Box::new(RemoveFiles)),
+        (Swarm, Box::new(ReportLeftovers)),
+    ];
     Manager {
         checks: vec![Box::new(ValidateReset)],
-        list: vec![
-            Box::new(RunHooks(HookStage::BeforeReset)),
-            Box::new(UninstallMsr),
-            Box::new(UninstallMke),
-            Box::new(LeaveSwarm(Role::Worker)),
-            Box::new(LeaveSwarm(Role::Manager)),
-            Box::new(UninstallMcr),
-            Box::new(CleanUpHosts),
-            Box::new(RunHooks(HookStage::AfterReset)),
-            // The hooks may use these files.
-            Box::new(RemoveFiles),
-            Box::new(ReportLeftovers),
-        ],
+        list: stack.select(list),
         ..command(connecting, Use::RunWithFiles)
     }
 }
@@ -96,7 +99,7 @@ fn unresponsive_engine(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Findi
     let is_partial = !facts.packages.broken.is_empty() && presumed_node(hosts, facts).is_none();
     // Another check reports a missing privilege, which also hides the engine.
     let is_down = facts.is_unresponsive() && facts.has_root();
-    if hosts.run.config.mcr.prune || is_partial || !is_down {
+    if hosts.run.config.mcr.prunes() || is_partial || !is_down {
         return None;
     }
     let verb = if facts.is_hanging() {

@@ -1,11 +1,13 @@
 //! The phases of `restore`.
 
+use config::Stack;
+use config::Stack::{Mke, Swarm};
 use phase::{FirstPlan, Manager, Repair};
 
 use crate::archive::stored_backup::Reason;
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::{Backups, VerifiedBackup};
-use crate::commands::lists::{self, List};
+use crate::commands::lists::{self, Checks, List};
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::commands::windows_checks::ValidateWindowsHosts;
 use crate::host::run_hooks::{HookStage, RunHooks};
@@ -30,6 +32,7 @@ use crate::run::{ClusterDomain, Hosts, RestoreJob};
 
 /// Restores `backup`. If `backups` is given, first stores a backup of what is replaced there.
 pub fn restore(
+    stack: Stack,
     connecting: Connecting,
     backup: VerifiedBackup,
     backups: Option<Backups>,
@@ -37,22 +40,22 @@ pub fn restore(
 ) -> Manager<ClusterDomain> {
     let with_msr = job.msr;
     let back_up = BackUpCurrentMke::new(backups.clone(), Reason::Replaced);
-    let mut list: List = vec![Box::new(RunHooks(HookStage::BeforeApply))];
+    let mut list: List = vec![(Swarm, Box::new(RunHooks(HookStage::BeforeApply)))];
     list.extend(lists::engines());
     list.extend(lists::restarts());
-    list.push(Box::new(RestoreSwarm(backup.clone())));
+    list.push((Swarm, Box::new(RestoreSwarm(backup.clone()))));
     // Nothing is removed until every host has the images.
     list.extend(lists::images_and_swarm(with_msr));
     list.extend::<List>(vec![
-        Box::new(RemoveNodes::Lost),
-        Box::new(WaitForWorkers),
-        Box::new(back_up.clone()),
+        (Swarm, Box::new(RemoveNodes::Lost)),
+        (Swarm, Box::new(WaitForWorkers)),
+        (Mke, Box::new(back_up.clone())),
     ]);
     if job.mke {
         list.extend::<List>(vec![
-            Box::new(RemoveMke(backup.clone())),
-            Box::new(InstallMkeCertificates),
-            Box::new(RestoreMke(backup.clone())),
+            (Mke, Box::new(RemoveMke(backup.clone()))),
+            (Mke, Box::new(InstallMkeCertificates)),
+            (Mke, Box::new(RestoreMke(backup.clone()))),
         ]);
     }
     list.extend(lists::joins());
@@ -61,7 +64,7 @@ pub fn restore(
     }
     list.extend(lists::finish(match job.swarm {
         // The restored swarm has the nodes of the old hosts.
-        true => vec![Box::new(RemoveNodes::All)],
+        true => vec![(Swarm, Box::new(RemoveNodes::All))],
         false => Vec::new(),
     }));
     // A restore does not need the old replicas to respond.
@@ -69,22 +72,23 @@ pub fn restore(
         members: false,
         volumes: with_msr,
     };
+    let checks: Checks = vec![
+        (Swarm, Box::new(ValidateRestore(backup.clone()))),
+        (Mke, Box::new(ValidateMsrRestore(backup.clone()))),
+        (Swarm, Box::new(ValidateWindowsHosts)),
+        (Swarm, Box::new(ValidateHosts)),
+        (Mke, Box::new(ValidateBundle)),
+        (Mke, Box::new(back_up)),
+    ];
     Manager {
-        checks: vec![
-            Box::new(ValidateRestore(backup.clone())),
-            Box::new(ValidateMsrRestore(backup.clone())),
-            Box::new(ValidateWindowsHosts),
-            Box::new(ValidateHosts),
-            Box::new(ValidateBundle),
-            Box::new(back_up),
-        ],
-        list,
+        checks: stack.select(checks),
+        list: stack.select(list),
         repair: Box::new(move |hosts| {
             lists::first_plan(hosts)
-                .map(lists::start_engines)
+                .map(|first| lists::start_engines(stack, first))
                 .or_else(|| swarm_first(hosts, &backup))
         }),
-        ..lists::installing(connecting, msr)
+        ..lists::installing(stack, connecting, msr)
     }
 }
 
@@ -92,11 +96,11 @@ pub fn restore(
 fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
     let reason = Reason::Replaced;
     vec![
-        Box::new(ValidateMsrLogin),
-        Box::new(BackUpMsr(BackUpMke { reason, backups })),
-        Box::new(RemoveMsr(backup.clone())),
-        Box::new(RestoreMsr(backup.clone())),
-        Box::new(JoinMsrReplicas),
+        (Mke, Box::new(ValidateMsrLogin)),
+        (Mke, Box::new(BackUpMsr(BackUpMke { reason, backups }))),
+        (Mke, Box::new(RemoveMsr(backup.clone()))),
+        (Mke, Box::new(RestoreMsr(backup.clone()))),
+        (Mke, Box::new(JoinMsrReplicas)),
     ]
 }
 
@@ -105,10 +109,13 @@ fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<ClusterD
     let target = restore_swarm::target(hosts, backup).ok();
     let target = target.filter(|_| restores_swarm(hosts));
     let target = target.or_else(|| restore_swarm::unfinished(hosts, backup))?;
-    let mut repair = lists::start_engines(FirstPlan {
-        hosts: [target].into(),
-        reason: "the nodes of the swarm are known only after its restore".to_owned(),
-    });
+    let mut repair = lists::start_engines(
+        hosts.run.config.stack(),
+        FirstPlan {
+            hosts: [target].into(),
+            reason: "the nodes of the swarm are known only after its restore".to_owned(),
+        },
+    );
     repair.list.push(Box::new(RestoreSwarm(backup.clone())));
     Some(repair)
 }

@@ -1,10 +1,11 @@
 //! The phases of `roll`.
 
-use config::{Role, Suggest};
+use config::Stack::{Mke, Swarm};
+use config::{Role, Stack, Suggest};
 use phase::{Check, Finding, Manager};
 
 use crate::check_id::CheckId;
-use crate::commands::lists::command;
+use crate::commands::lists::{List, Observers, command};
 use crate::diagnosis::{self, Reader};
 use crate::discovery::gather_facts::Use;
 use crate::drain::return_nodes::ReturnNodes;
@@ -15,20 +16,23 @@ use crate::msr::inspect_msr::InspectMsr;
 use crate::run::connect::Connecting;
 use crate::run::{ClusterDomain, Hosts};
 
-pub fn roll(connecting: Connecting) -> Manager<ClusterDomain> {
+pub fn roll(stack: Stack, connecting: Connecting) -> Manager<ClusterDomain> {
     let mut base = command(connecting, Use::Run);
-    base.observe.push(Box::new(InspectMsr {
+    let msr = InspectMsr {
         members: true,
         volumes: false,
-    }));
+    };
+    let lookups: Observers = vec![(Mke, Box::new(msr))];
+    base.observe.extend(stack.select(lookups));
+    let list: List = vec![
+        (Swarm, Box::new(ReturnNodes)),
+        (Swarm, Box::new(Rolling(Roll, Role::Manager))),
+        (Swarm, Box::new(Rolling(Roll, Role::Worker))),
+        (Mke, Box::new(Rolling(Roll, Role::Msr))),
+    ];
     Manager {
         checks: vec![Box::new(ValidateRoll)],
-        list: vec![
-            Box::new(ReturnNodes),
-            Box::new(Rolling(Roll, Role::Manager)),
-            Box::new(Rolling(Roll, Role::Worker)),
-            Box::new(Rolling(Roll, Role::Msr)),
-        ],
+        list: stack.select(list),
         ..base
     }
 }

@@ -50,7 +50,7 @@ pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<ClusterDomain>>, Vec<Findin
     let reached = Stop {
         channel: channel(run, &engines.newest),
         has_new_engines: line(&engines.oldest) != line(&engines.newest),
-        mke: mke(hosts).map_or_else(|| run.config.mke.version.clone(), |mke| mke.newest),
+        mke: mke(hosts).map_or_else(|| run.config.expect_mke().version.clone(), |mke| mke.newest),
         msr: msr(hosts).map(|msr| msr.newest),
     };
     if first_plan(hosts).is_some() {
@@ -75,7 +75,7 @@ pub(crate) fn route(hosts: &Hosts) -> Result<Vec<Hop<ClusterDomain>>, Vec<Findin
     };
     let to = Versions {
         engine: wanted_engine(&run.config).unwrap_or_else(|| from.engine.clone()),
-        mke: run.config.mke.version.clone(),
+        mke: run.config.expect_mke().version.clone(),
         msr: run.msr().map(|msr| msr.version.clone()),
     };
     let last = stop(run, &from, &to);
@@ -204,8 +204,10 @@ fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<Clust
         }
     }
     if let Some(stop) = stop {
-        config.mcr.channel.clone_from(&stop.channel);
-        config.mcr.keeps_engine |= !stop.has_new_engines;
+        if let Some(channel) = config.mcr.channel_mut() {
+            channel.name.clone_from(&stop.channel);
+            channel.keeps_engine |= !stop.has_new_engines;
+        }
         // A setting waits for the hop whose engine knows it.
         if let Some(major) = config.mcr.major()
             && Some(major) != run.config.mcr.major()
@@ -215,7 +217,9 @@ fn hop(run: &Run, stop: Option<&Stop>, title: String, place: Place) -> Hop<Clust
                     .retain(|key, _| !config::is_later_setting(key, major));
             }
         }
-        config.mke.version = stop.mke.clone();
+        if let Some(mke) = &mut config.mke {
+            mke.version = stop.mke.clone();
+        }
         if let (Some(msr), Some(version)) = (&mut config.msr, &stop.msr) {
             msr.image_repo = msr.repo_of(version.as_str());
             msr.version = version.clone();
@@ -259,7 +263,7 @@ fn title(from: &Versions, stop: &Stop) -> String {
 /// Returns the highest engine version that the configuration allows, if it names one.
 fn wanted_engine(config: &Config) -> Option<Version> {
     let mcr = &config.mcr;
-    mcr.newest_engine().filter(|_| !mcr.keeps_engine)
+    mcr.newest_engine().filter(|_| !mcr.keeps_engines())
 }
 
 fn line(engine: &Version) -> (u64, u64) {
@@ -268,11 +272,11 @@ fn line(engine: &Version) -> (u64, u64) {
 
 /// Returns the channel for an engine's line. No channel has newer engines than the configured one.
 fn channel(run: &Run, engine: &Version) -> String {
-    let mcr = &run.config.mcr;
+    let wanted = run.config.expect_channel();
     if wanted_engine(&run.config).is_some_and(|wanted| line(&wanted) <= line(engine)) {
-        return mcr.channel.clone();
+        return wanted.name.clone();
     }
-    let flavour = if mcr.is_fips() { "/fips" } else { "" };
+    let flavour = if wanted.is_fips() { "/fips" } else { "" };
     format!("stable-{}.{}{flavour}", engine.major(), engine.minor())
 }
 
@@ -338,7 +342,7 @@ fn obstacles(hosts: &Hosts, stops: &[Stop]) -> Vec<Finding> {
     }
     let skips_release = before_last
         .iter()
-        .any(|it| it.mke != run.config.mke.version);
+        .any(|it| it.mke != run.config.expect_mke().version);
     if skips_release && WorkerUpgrade::of(run) == WorkerUpgrade::Manual && !run.workers().is_empty()
     {
         found.push(CheckId::MultiHop.error(

@@ -6,6 +6,7 @@ use phase::Finding;
 use crate::check_id::CheckId;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::run::situation::Swarm;
 
 /// Rejects `--only` if a cluster-wide change is required first.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
@@ -28,12 +29,17 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             "cannot determine whether MKE is installed: no manager reports it".to_owned(),
             format!("bring the managers back first: `{whole}`"),
         ),
-        Mke::Installed(_) => match cluster.outdated_mke(run) {
+        Mke::NotWanted if cluster.situation.swarm == Swarm::Absent => (
+            "there is no swarm yet, and `--only` requires one".to_owned(),
+            format!("create it first: `{whole}`"),
+        ),
+        Mke::NotWanted => return Vec::new(),
+        Mke::Installed(_) => match cluster.outdated_mke(run).zip(run.config.mke.as_ref()) {
             None => return Vec::new(),
-            Some(from) => (
+            Some((from, mke)) => (
                 format!(
                     "`--only` cannot upgrade MKE {from} to {}: the upgrade changes every host",
-                    run.config.mke.version
+                    mke.version
                 ),
                 format!("upgrade first (`{whole}`), or set `spec.mke.version` to {from}"),
             ),

@@ -25,8 +25,8 @@ pub fn unsupported_settings(config: &Config, purpose: Purpose) -> Vec<Diagnostic
         let what = format!("install MSR {}", msr.version.major());
         found.push(unsupported(config, "spec.msr.version", &what));
     }
-    let version = config.mke.version.major();
-    if version != 3 {
+    let version = config.mke.as_ref().map(|mke| mke.version.major());
+    if let Some(version) = version.filter(|major| *major != 3) {
         let what = format!("install MKE {version}");
         let mut problem = unsupported(config, "spec.mke.version", &what);
         problem.hint = (version == 4).then(|| NoPath::MKE4_HINT.to_owned());

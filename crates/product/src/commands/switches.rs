@@ -22,7 +22,7 @@ struct Group {
 const GROUPS: &[Group] = &[
     Group {
         key: "spec.mke.upgradeFlags",
-        flags: |config| Some(&config.mke.upgrade_flags),
+        flags: |config| Some(&config.mke.as_ref()?.upgrade_flags),
         names: &[
             "--debug",
             Flags::FORCE_MINIMUMS,
@@ -35,13 +35,13 @@ const GROUPS: &[Group] = &[
     },
     Group {
         key: "spec.mke.installFlags",
-        flags: |config| Some(&config.mke.install_flags),
+        flags: |config| Some(&config.mke.as_ref()?.install_flags),
         names: &[Flags::FORCE_MINIMUMS, "--swarm-only"],
         is_passed_by: |step| step.has(Effect::InstallsMke) || step.has(Effect::RestoresMke),
     },
     Group {
         key: "spec.mke.installFlags",
-        flags: |config| Some(&config.mke.install_flags),
+        flags: |config| Some(&config.mke.as_ref()?.install_flags),
         names: &["--debug", "--unmanaged-cni"],
         is_passed_by: |step| step.has(Effect::InstallsMke),
     },

@@ -1,15 +1,16 @@
 //! Checks all hosts before any change, and reports every problem with a suggested fix.
 
-use phase::{Check, Finding};
+use config::Stack;
+use phase::{Check, Finding, HostId};
 
 use crate::check_id::CheckId;
 use crate::engine::{self, configure_mcr};
-use crate::facts::EngineState;
+use crate::facts::{EngineState, Facts};
 use crate::host::checks::{self};
 use crate::host::{conflicts, file_checks};
 use crate::ports::listeners;
 use crate::run::cluster::Mke;
-use crate::run::{ClusterDomain, Hosts};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm;
 
 pub struct ValidateHosts;
@@ -43,14 +44,11 @@ impl Check<ClusterDomain> for ValidateHosts {
             found.extend(checks::names(id, facts));
             found.extend(checks::proxies(run, id, facts));
             if hosts.cluster.mke == Mke::Absent || run.is_new_in_role(id, facts) {
-                found.extend(checks::kubernetes_name(id, facts));
-                found.extend(checks::kubernetes_network(run, id, facts));
-                found.extend(checks::resources(run, id, facts));
-                found.extend(checks::ports_in_use(run, id, facts));
-                found.extend(checks::firewall(run, id, facts));
-                found.extend(checks::pod_interfaces(run, id, facts));
+                found.extend(new_node(run, id, facts));
             }
-            found.extend(listeners::findings(hosts, id, facts));
+            if run.has(Stack::Mke) {
+                found.extend(listeners::findings(hosts, id, facts));
+            }
             found.extend(engine::checks::sources(id, facts));
             found.extend(checks::files(run, id, facts));
             found.extend(file_checks::findings(run, id, facts));
@@ -66,4 +64,18 @@ impl Check<ClusterDomain> for ValidateHosts {
         found.extend(conflicts::clocks(hosts));
         found
     }
+}
+
+/// Checks a host that has yet to join the swarm, or to get MKE.
+fn new_node(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    if run.has(Stack::Mke) {
+        found.extend(checks::kubernetes_name(id, facts));
+        found.extend(checks::kubernetes_network(run, id, facts));
+        found.extend(checks::resources(run, id, facts));
+    }
+    found.extend(checks::ports_in_use(run, id, facts));
+    found.extend(checks::firewall(run, id, facts));
+    found.extend(checks::pod_interfaces(run, id, facts));
+    found
 }

@@ -54,7 +54,7 @@ fn role(hosts: &Hosts, id: HostId) -> Option<Finding> {
 
 /// Pods on Windows need VXLAN. It is MKE's default, and only an install can turn it off.
 fn data_plane(hosts: &Hosts, windows: &[(HostId, &Facts)]) -> Option<Finding> {
-    let flags = &hosts.run.config.mke.install_flags;
+    let flags = &hosts.run.config.mke.as_ref()?.install_flags;
     let has_calico = !flags.is_on("--swarm-only") && !flags.is_on("--unmanaged-cni");
     let joins = windows.iter().any(|(_, facts)| !facts.swarm.is_member());
     if !has_calico || !joins {

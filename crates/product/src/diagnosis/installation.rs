@@ -67,7 +67,7 @@ pub(super) fn finding(hosts: &Hosts) -> Vec<Finding> {
         Mke::Absent if !under_way => Vec::from_iter(
             removal(hosts).map(|(message, hint)| CheckId::MkeState.warning(None, message, hint)),
         ),
-        Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown => Vec::new(),
+        Mke::Absent | Mke::Installed(_) | Mke::Partial | Mke::Unknown | Mke::NotWanted => Vec::new(),
     }
 }
 

@@ -23,6 +23,7 @@ pub(crate) mod hosts;
 pub(crate) mod installation;
 pub(crate) mod members;
 
+use config::Stack;
 use phase::phases::Severity;
 use phase::{Finding, HostId};
 
@@ -72,6 +73,7 @@ enum Cell {
 
 struct Row {
     name: &'static str,
+    needs: Stack,
     check: fn(&Hosts) -> Vec<Finding>,
     cells: [Cell; 7],
     /// The rows whose reported findings hide those of this one, unless they concern different hosts.
@@ -81,9 +83,10 @@ struct Row {
 macro_rules! checks {
     (@cell __) => { Cell::No };
     (@cell $cell:ident) => { Cell::$cell };
-    ($($check:path: $($cell:ident)* $(, unless $cause:path)*;)*) => {
+    ($($needs:ident $check:path: $($cell:ident)* $(, unless $cause:path)*;)*) => {
         const CHECKS: &[Row] = &[$(Row {
             name: stringify!($check),
+            needs: Stack::$needs,
             check: |hosts| Vec::from_iter($check(hosts)),
             cells: [$(checks!(@cell $cell)),*],
             unless: &[$(stringify!($cause)),*],
@@ -91,76 +94,78 @@ macro_rules! checks {
     };
 }
 
+// Each row starts with the software that it needs.
 // Causes come before their symptoms: operators act on the first error. A check never tests for the
 // finding of another one, which its reader may not report: use `unless`.
 checks! {
-    //                                      status     apply  roll        restore  --swarm  reset    restart
-    hosts::unknown:                         Yes        __     __          __       __       __       Yes;
-    cluster::unknown:                       Yes        __     __          __       __       __       __;
-    roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
-    cluster::no_leader:                     Yes        __     __          __       __       __       __;
-    cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes,
+    //                                            status     apply  roll        restore  --swarm  reset    restart
+    Swarm hosts::unknown:                         Yes        __     __          __       __       __       Yes;
+    Swarm cluster::unknown:                       Yes        __     __          __       __       __       __;
+    Swarm roles::no_manager_stays:                __         Only   Only        Only     __       __       Yes;
+    Swarm cluster::no_leader:                     Yes        __     __          __       __       __       __;
+    Swarm cluster::lasting_lack_of_leader:        __         Yes    Yes         Yes      Yes      __       Yes,
         unless members::mute, unless members::former_managers;
-    members::former_managers:               Yes        Yes    Yes         Yes      __       __       Yes;
-    majority::stale_copy:                   Yes        Yes    Yes         Yes      __       __       Yes;
-    swarm::checks::clones:                  Yes        Yes    Yes         Yes      Yes      __       Yes;
-    members::split_managers:                Yes        Yes    Yes         Yes      __       Yes      Yes;
-    hooks::findings:                        Yes        Stays  Unselected  __       __       __       __;
-    cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
-    swarm::checks::autolock:                Yes        __     __          __       __       __       __;
-    cluster::lost_managers:                 Yes        __     __          __       __       __       __;
-    cluster::unfinished_restore:            Yes        Yes    __          __       __       __       __;
-    cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
-    cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
-    cluster::mke_down:                      Yes        __     __          __       __       __       __;
-    cluster::possible_recovery:             Yes        Yes    Yes         __       __       __       __;
-    cluster::lost_msr:                      Yes        __     __          __       __       __       __;
-    hosts::silent:                          Yes        __     __          __       __       __       __;
-    foreign_engines::all:                   Yes        __     __          __       __       __       __;
-    hosts::findings:                        Yes        __     __          __       __       __       __;
-    members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
+    Swarm members::former_managers:               Yes        Yes    Yes         Yes      __       __       Yes;
+    Swarm majority::stale_copy:                   Yes        Yes    Yes         Yes      __       __       Yes;
+    Swarm swarm::checks::clones:                  Yes        Yes    Yes         Yes      Yes      __       Yes;
+    Swarm members::split_managers:                Yes        Yes    Yes         Yes      __       Yes      Yes;
+    Swarm hooks::findings:                        Yes        Stays  Unselected  __       __       __       __;
+    Swarm cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
+    Swarm swarm::checks::autolock:                Yes        __     __          __       __       __       __;
+    Swarm cluster::lost_managers:                 Yes        __     __          __       __       __       __;
+    Mke   cluster::unfinished_restore:            Yes        Yes    __          __       __       __       __;
+    Mke   cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
+    Mke   cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
+    Mke   cluster::mke_down:                      Yes        __     __          __       __       __       __;
+    Mke   cluster::possible_recovery:             Yes        Yes    Yes         __       __       __       __;
+    Mke   cluster::lost_msr:                      Yes        __     __          __       __       __       __;
+    Swarm hosts::silent:                          Yes        __     __          __       __       __       __;
+    Swarm foreign_engines::all:                   Yes        __     __          __       __       __       __;
+    Swarm hosts::findings:                        Yes        __     __          __       __       __       __;
+    Swarm members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
         unless members::split_managers;
-    members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
-    members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
-    members::mute:                          Yes        Yes    Yes         Yes      Yes      __       Yes;
-    members::unsettled:                     Yes        __     __          __       __       __       __;
+    Swarm members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
+    Swarm members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
+    Swarm members::mute:                          Yes        Yes    Yes         Yes      Yes      __       Yes;
+    Swarm members::unsettled:                     Yes        __     __          __       __       __       __;
     // A hint that replaces the node of a clone would remove that of the original.
-    members::cut_off:                       Yes        Warn   Warn        Yes      Yes      __       __,
+    Swarm members::cut_off:                       Yes        Warn   Warn        Yes      Yes      __       __,
         unless swarm::checks::clones;
-    members::stale_addresses:               Yes        Yes    Yes         Yes      __       __       __,
+    Swarm members::stale_addresses:               Yes        Yes    Yes         Yes      __       __       __,
         unless swarm::checks::clones;
-    installation::finding:                  __         Yes    __          __       __       __       __,
+    Mke   installation::finding:                  __         Yes    __          __       __       __       __,
         unless cluster::unfinished_restore;
-    installation::running_installers:       Warn       __     Yes         __       __       __       __;
-    mke::checks::mke_version:               __         Yes    __          __       __       __       __;
-    mke::checks::held_back:                 __         Yes    __          __       __       __       __;
-    drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
-    drain::checks::pods:                    __         Yes    __          __       __       __       __;
-    drain::checks::removals:                __         Yes    __          __       __       __       __;
-    drain::checks::inactive:                __         Yes    __          __       __       __       __;
-    upgrade_mke_on_workers::findings:       __         Yes    __          __       __       __       __;
-    engine::checks::findings:               __         Yes    __          __       __       __       __;
-    install_settings::findings:             __         Yes    __          __       __       __       __;
-    swarm::checks::changed_addresses:       __         Yes    __          __       __       __       __;
-    engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
-    mke::checks::running_installer:         __         Yes    __          __       __       __       __;
-    mke::checks::default_sans:              __         Yes    __          __       __       __       __;
-    mke::checks::invalid_settings:          __         Yes    __          __       __       __       __;
-    mke::checks::credentials:               __         Yes    __          __       __       __       __;
-    engine::checks::hanging:                __         Yes    __          __       __       __       __;
-    foreign_engines::kept:                  __         __     __          __       __       Yes      __;
-    foreign_engines::refused:               __         Yes    __          Yes      Yes      __       __;
-    engine::checks::missing_channel:        __         Yes    __          Yes      Yes      __       __;
-    mke::checks::old_engine:                __         Yes    __          Yes      Yes      __       __;
-    mke::checks::end_of_life:               __         Yes    __          __       __       __       __;
-    certificate_checks::findings:           __         Yes    __          Yes      Yes      __       __;
-    engine::checks::without_repositories:   __         Yes    __          Yes      Yes      __       __;
-    engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
-    prune::listed_nodes:                    __         Yes    __          __       __       __       __;
-    prune::findings:                        __         Yes    __          Errors   Errors   __       __;
-    unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
-    swarm::msr_ucp_url::findings:           __         Yes    __          __       __       __       __;
-    msr::checks::findings:                  __         Yes    __          __       __       __       __;
+    Mke   installation::running_installers:       Warn       __     Yes         __       __       __       __;
+    Mke   mke::checks::mke_version:               __         Yes    __          __       __       __       __;
+    Mke   mke::checks::held_back:                 __         Yes    __          __       __       __       __;
+    Swarm drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
+    Mke   drain::checks::pods:                    __         Yes    __          __       __       __       __;
+    Mke   drain::checks::removals:                __         Yes    __          __       __       __       __;
+    Mcr   drain::checks::inactive:                __         Yes    __          __       __       __       __;
+    Mke   upgrade_mke_on_workers::findings:       __         Yes    __          __       __       __       __;
+    Mcr   engine::checks::findings:               __         Yes    __          __       __       __       __;
+    Mke   engine::disk_checks::data_roots:        __         Yes    __          __       __       __       __;
+    Swarm install_settings::findings:             __         Yes    __          __       __       __       __;
+    Swarm swarm::checks::changed_addresses:       __         Yes    __          __       __       __       __;
+    Mcr   engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
+    Mke   mke::checks::running_installer:         __         Yes    __          __       __       __       __;
+    Mke   mke::checks::default_sans:              __         Yes    __          __       __       __       __;
+    Mke   mke::checks::invalid_settings:          __         Yes    __          __       __       __       __;
+    Mke   mke::checks::credentials:               __         Yes    __          __       __       __       __;
+    Swarm engine::checks::hanging:                __         Yes    __          __       __       __       __;
+    Mcr   foreign_engines::kept:                  __         __     __          __       __       Yes      __;
+    Swarm foreign_engines::refused:               __         Yes    __          Yes      Yes      __       __;
+    Mcr   engine::checks::missing_channel:        __         Yes    __          Yes      Yes      __       __;
+    Mke   mke::checks::old_engine:                __         Yes    __          Yes      Yes      __       __;
+    Mke   mke::checks::end_of_life:               __         Yes    __          __       __       __       __;
+    Mke   certificate_checks::findings:           __         Yes    __          Yes      Yes      __       __;
+    Mcr   engine::checks::without_repositories:   __         Yes    __          Yes      Yes      __       __;
+    Mcr   engine::checks::conflicting_packages:   __         Yes    __          Yes      Yes      __       __;
+    Swarm prune::listed_nodes:                    __         Yes    __          __       __       __       __;
+    Swarm prune::findings:                        __         Yes    __          Errors   Errors   __       __;
+    Swarm unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
+    Mke   swarm::msr_ucp_url::findings:           __         Yes    __          __       __       __       __;
+    Mke   msr::checks::findings:                  __         Yes    __          __       __       __       __;
 }
 
 /// Runs the checks of one column.
@@ -175,7 +180,7 @@ pub(crate) fn findings_among(
     is_wanted: impl Fn(&Finding) -> bool,
 ) -> Vec<Finding> {
     let mut all = Vec::new();
-    for row in CHECKS {
+    for row in CHECKS.iter().filter(|row| hosts.run.has(row.needs)) {
         let cell = row.cells[reader as usize];
         if cell == Cell::No || cell == Cell::InSwarm && !hosts.cluster.has_swarm() {
             continue;

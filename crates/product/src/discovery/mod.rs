@@ -94,7 +94,7 @@ async fn run_script(
     let discovery = Discovery {
         mark: &mark,
         sudo,
-        controller_port: run.config.mke.controller_port(),
+        controller_port: run.controller_port(),
         replica_port: run.replica_port(),
         data_root: run.data_root(id),
     };

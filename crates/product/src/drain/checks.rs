@@ -19,7 +19,7 @@ use crate::workloads::has_unfinished_command;
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
-    if run.config.mcr.keeps_engine || !Kubernetes::is_installed(hosts) {
+    if run.config.mcr.keeps_engines() || !Kubernetes::is_installed(hosts) {
         return None;
     }
     let is_drained =
@@ -29,7 +29,7 @@ pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
         && !run.workers().is_empty();
     let is_needed =
         matches!(hosts.cluster.mke, Mke::Installed(_)) && (is_new || hosts.facts().any(is_drained));
-    (is_needed && Credentials::of(&run.config.mke).is_err()).then(|| {
+    (is_needed && Credentials::of(run.config.mke.as_ref()?).is_err()).then(|| {
         CheckId::PodEviction.warning(
             None,
             "pods are restarted in place during the worker upgrade: moving them needs a login to \

@@ -130,7 +130,7 @@ impl Observe<ClusterDomain> for InspectApiClients {
             .values()
             .filter_map(|node| release(&node.engine_version));
         facts.swarm.is_leader
-            && !run.config.mcr.keeps_engine
+            && !run.config.mcr.keeps_engines()
             && target_major(run, facts).max(run.config.mcr.major()) >= Some(STRICT_MAJOR)
             && engines.any(|engine| engine.major() < STRICT_MAJOR)
     }

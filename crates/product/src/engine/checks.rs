@@ -20,7 +20,6 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         found.extend(disk_checks::image_store(hosts, id, facts));
     }
     found.extend(api_clients::finding(hosts));
-    found.extend(disk_checks::data_roots(hosts));
     found
 }
 
@@ -40,7 +39,7 @@ pub(super) fn of_sources(hosts: &Hosts) -> Vec<Finding> {
 /// Checks the installed engines against the channel.
 fn installed_engines(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    if run.config.mcr.keeps_engine {
+    if run.config.mcr.keeps_engines() {
         return Vec::new();
     }
     let present = hosts
@@ -65,7 +64,7 @@ fn too_new(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     let compatibility = &run.inputs.compatibility;
     let installed = Version::parse(hosts.cluster.mke_version()?).ok()?;
-    let wanted = &run.config.mke.version;
+    let wanted = &run.config.mke.as_ref()?.version;
     hosts.facts().find_map(|(id, facts)| {
         outdated(run, id, facts)?;
         let newest = facts.probed.newest_engine.as_deref();
@@ -100,7 +99,7 @@ fn unknown_offer(hosts: &Hosts) -> Option<Finding> {
         let is_unknown = probed.newest_engine.is_none() && !is_explained;
         run.apply_options().is_multi_hop && is_unknown && outdated(run, *id, facts).is_some()
     })?;
-    let channel = &run.config.mcr.channel;
+    let channel = &run.config.expect_channel().name;
     Some(CheckId::EngineOffer.error(
         id,
         format!("the host finds no engine in the channel `{channel}`"),
@@ -115,7 +114,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
     let all = hosts
         .facts()
         .filter(|(id, facts)| is_upgraded(run, *id) && facts.engine_version().is_some());
-    let channel = &run.config.mcr.channel;
+    let channel = &run.config.expect_channel().name;
     if run.wants_newest_engines() {
         let is_unknown = |(_, facts): (HostId, &Facts)| facts.probed.newest_engine.is_none();
         return all.clone().any(is_unknown).then(|| {
@@ -153,7 +152,7 @@ fn newer(hosts: &Hosts) -> Option<Finding> {
 /// Reports a switch to or from FIPS. Both variants have the same version numbers, so package
 /// managers do not replace one with the other.
 fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
-    let wanted = &run.config.mcr;
+    let wanted = run.config.expect_channel();
     let on_host = configurer::repository::channel_of(facts.files.texts.repository.as_deref()?)?;
     (config::is_fips(on_host) != wanted.is_fips()).then(|| {
         CheckId::EngineVariant.error(
@@ -161,7 +160,7 @@ fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
             format!(
                 "the engine was installed from the channel `{on_host}`, and this version of launchpad cannot \
                  replace it with one from `{}`",
-                wanted.channel
+                wanted.name
             ),
             format!("set `spec.mcr.channel: {on_host}`"),
         )
@@ -171,7 +170,7 @@ fn other_flavour(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
 /// Reports an engine that is newer than the channel, or whose upgrade is skipped.
 fn version(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let mcr = &run.config.mcr;
-    let (channel, installed) = (&mcr.channel, facts.engine_version()?);
+    let (channel, installed) = (&mcr.channel()?.name, facts.engine_version()?);
     match mcr.compare(installed)? {
         // Patching has taken it there, and no step would change it.
         Ordering::Greater if !has_own_newer_channel(run, facts) => {
@@ -212,7 +211,7 @@ fn has_own_newer_channel(run: &Run, facts: &Facts) -> bool {
     };
     let path = platform.repository(&run.engine_source()).path;
     let channel = configurer::repository::channel_of(text);
-    facts.files.owned.owns_file(path, text) && channel != Some(&run.config.mcr.channel)
+    facts.files.owned.owns_file(path, text) && channel != Some(&run.config.expect_channel().name)
 }
 
 /// Rejects an installer URL without HTTPS, because hosts run the installer as administrator.
@@ -233,7 +232,7 @@ pub(crate) fn installer(run: &Run) -> Option<Finding> {
 /// Reports a channel that has no packages for a host. Without this check, the installation would
 /// fail only after the host had been modified.
 pub(crate) fn missing_channel(hosts: &Hosts) -> Vec<Finding> {
-    let channel = &hosts.run.config.mcr.channel;
+    let channel = &hosts.run.config.expect_channel().name;
     let compatibility = &hosts.run.inputs.compatibility;
     hosts
         .facts()
@@ -357,7 +356,7 @@ pub(crate) fn hanging(hosts: &Hosts) -> Vec<Finding> {
 /// Warns about hosts that keep the repository file that launchpad wrote for another `repoURL`.
 pub(crate) fn changed_repository(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
-    let url = run.config.mcr.repo_url.trim_end_matches('/');
+    let url = run.config.expect_channel().repo_url.trim_end_matches('/');
     // Only the location is compared, not the login.
     let place = url.rsplit_once('@').map_or(url, |(_, place)| place);
     let outdated = |(id, facts): (HostId, &Facts)| {

@@ -201,7 +201,10 @@ async fn send_bundle(
         return Ok(());
     };
     let platform = facts.platform()?;
-    let found = bundle.packages(&platform.support().system, &cx.run.config.mcr.channel);
+    let found = bundle.packages(
+        &platform.support().system,
+        &cx.run.config.expect_channel().name,
+    );
     let (packages, _) =
         found.ok_or_else(|| Failure::new("the bundle has no packages for this host"))?;
     let receive = platform.receive_packages(&cx.run.run_id);

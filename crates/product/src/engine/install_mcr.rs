@@ -85,9 +85,9 @@ fn replaced(facts: &Facts) -> Vec<String> {
 /// Returns the change and its reason, if a host needs the engine installed.
 pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)> {
     let why = why_install(facts)?;
-    let mcr = &run.config.mcr;
+    let mcr = run.config.expect_channel();
     let change = InstallEngine {
-        channel: mcr.channel.clone(),
+        channel: mcr.name.clone(),
         repository: match run.inputs.bundle {
             Some(_) => "the bundle".to_owned(),
             None => config::without_password(&mcr.repo_url),
@@ -100,11 +100,11 @@ pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)
 
 /// Returns the configuration values that determine which engine a host gets.
 pub(crate) fn source(run: &Run) -> Value {
-    let mcr = &run.config.mcr;
+    let mcr = run.config.expect_channel();
     let installer = (&mcr.install_url_windows, &mcr.installer_sha256);
     match run.inputs.bundle {
-        Some(_) => json!([mcr.channel, "bundle"]),
-        None => json!([mcr.channel, mcr.repo_url, mcr.repo_keys, installer]),
+        Some(_) => json!([mcr.name, "bundle"]),
+        None => json!([mcr.name, mcr.repo_url, mcr.repo_keys, installer]),
     }
 }
 

@@ -27,7 +27,7 @@ impl fmt::Display for WriteLicense {
 
 /// Returns the desired license file, if a license is configured.
 fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
-    let license = run.config.mcr.license.clone()?;
+    let license = run.config.expect_channel().license.clone()?;
     // Validation rejects hosts without a supported platform.
     let platform = facts.platform().ok()?;
     Some(platform.license(&facts.engine_data(), license))
@@ -46,7 +46,7 @@ impl Phase<ClusterDomain> for InstallMcrLicense {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteLicense> {
-        if hosts.run.config.mcr.license.is_none() {
+        if hosts.run.config.expect_channel().license.is_none() {
             return Plan::skip("no engine license is configured");
         }
         Plan::for_each(hosts, "every engine has its license", |id, host| {

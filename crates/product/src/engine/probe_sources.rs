@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use config::Mke;
 use configurer::channel::Offer;
 use configurer::sources::{Seen, Sources};
 use phase::{Context, Failure, HostId, Observe};
@@ -33,27 +34,9 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
         let shown = config::without_password(&repository.first_url);
         names.insert(repository.first_url, shown);
     }
-    let mke = &run.config.mke;
-    let is_outdated = run.has_other_release(facts);
-    let pulls = (run.is_new_in_role(id, facts) || is_outdated)
-        && run.needs_pulled_images(id, facts)
-        && !has_release(run, facts);
-    // A curl probe is not representative if the engine has its own mirror or proxy settings.
-    let has_own_route = ["registry-mirrors", "proxies", "insecure-registries"]
-        .iter()
-        .any(|key| run.host_config(id).mcr_config.contains_key(*key));
-    // With a bundle, only a custom registry is probed. A separate check reports missing images.
-    let is_outside = bundle.is_some() && !mke.has_custom_repo();
-    if pulls && !has_own_route && !is_outside {
-        let registry = mke.registry().unwrap_or(DOCKER_HUB);
-        names.insert(format!("https://{registry}/v2/"), registry.to_owned());
-    }
-    if !has_own_route {
-        for gap in archive_gaps::of(run, id, facts) {
-            names.insert(
-                format!("https://{}/v2/", gap.registry),
-                gap.registry.to_owned(),
-            );
+    if let Some(mke) = &run.config.mke {
+        for registry in registries(run, mke, id, facts) {
+            names.insert(format!("https://{registry}/v2/"), registry);
         }
     }
     let places = names.keys().cloned().collect();
@@ -61,6 +44,30 @@ fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, S
     let repository = (uses_packages && bundle.is_none() && installs_packages(run, id, facts))
         .then(|| platform.repository(&run.engine_source()));
     (Sources { places, repository }, names)
+}
+
+/// Returns the registries that a host pulls the images of MKE from.
+fn registries(run: &Run, mke: &Mke, id: HostId, facts: &Facts) -> Vec<String> {
+    // A curl probe is not representative if the engine has its own mirror or proxy settings.
+    let has_own_route = ["registry-mirrors", "proxies", "insecure-registries"]
+        .iter()
+        .any(|key| run.host_config(id).mcr_config.contains_key(*key));
+    if has_own_route {
+        return Vec::new();
+    }
+    let is_outdated = run.has_other_release(facts);
+    let pulls = (run.is_new_in_role(id, facts) || is_outdated)
+        && run.needs_pulled_images(id, facts)
+        && !has_release(run, facts);
+    // With a bundle, only a custom registry is probed. A separate check reports missing images.
+    let is_outside = run.inputs.bundle.is_some() && !mke.has_custom_repo();
+    let mut found = Vec::new();
+    if pulls && !is_outside {
+        found.push(mke.registry().unwrap_or(DOCKER_HUB).to_owned());
+    }
+    let gaps = archive_gaps::of(run, id, facts).into_iter();
+    found.extend(gaps.map(|gap| gap.registry.to_owned()));
+    found
 }
 
 /// Returns whether the probe of a registry has failed only in TLS, and `files` has certificates for
@@ -166,7 +173,7 @@ pub(super) async fn read(
     let bundled = || {
         let bundle = cx.run.inputs.bundle.as_ref()?;
         let system = known.platform().ok()?.support().system;
-        let (_, engine) = bundle.packages(&system, &cx.run.config.mcr.channel)?;
+        let (_, engine) = bundle.packages(&system, &cx.run.config.expect_channel().name)?;
         Some(Offer {
             newest: engine.map(str::to_owned),
             missing: None,

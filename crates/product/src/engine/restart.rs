@@ -70,7 +70,7 @@ pub(crate) async fn restart_if_outdated(
     if is_older {
         let message = format!(
             "the engine is still {installed}: the package manager found no newer one in the channel `{}`",
-            mcr.channel
+            cx.run.config.expect_channel().name
         );
         let failure = Failure::new(message).hint(
             "check which of the host's repositories provide the package `docker-ee`, and whether \

@@ -37,7 +37,7 @@ fn removes_containerd(facts: &Facts, prune: bool) -> bool {
 /// Reports held packages that a reset would remove. The reset would otherwise fail after it has
 /// destroyed the cluster.
 pub fn held_packages(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
-    let containerd = removes_containerd(facts, run.config.mcr.prune);
+    let containerd = removes_containerd(facts, run.config.mcr.prunes());
     let mut removed = removal::packages(containerd, &facts.files.owned);
     let packages = &facts.packages;
     removed.retain(|name| {
@@ -73,7 +73,7 @@ impl Phase<ClusterDomain> for UninstallMcr {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<RemoveEngine> {
-        let prune = hosts.run.config.mcr.prune;
+        let prune = hosts.run.config.mcr.prunes();
         Plan::for_each(hosts, "no host has MCR as its engine", |id, host| {
             let facts = &host.facts;
             // The step would remove the containers and the data of that engine, but not the engine.

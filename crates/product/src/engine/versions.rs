@@ -10,7 +10,7 @@ use crate::run::{Job, Run};
 
 /// Returns whether engine upgrades are enabled for a host.
 pub(crate) fn is_upgraded(run: &Run, id: HostId) -> bool {
-    !run.config.mcr.keeps_engine && !run.host_config(id).mcrupgradeskip
+    !run.config.mcr.keeps_engines() && !run.host_config(id).mcrupgradeskip
 }
 
 /// Returns the installed engine version if it needs an upgrade: either it predates the channel, or

@@ -20,7 +20,8 @@ pub struct Discovery<'a> {
     /// The marker that starts each header line of the output.
     pub mark: &'a str,
     pub sudo: Sudo,
-    pub controller_port: u16,
+    /// `None` for a cluster without MKE, whose port 443 may belong to any program.
+    pub controller_port: Option<u16>,
     pub replica_port: u16,
     pub data_root: &'a str,
 }
@@ -81,7 +82,11 @@ impl Discovery<'_> {
         let command = Command::script(SCRIPT, Effect::Read)
             .on_windows(configurer::windows::discovery())
             .args([self.mark, mode])
-            .arg(self.controller_port.to_string())
+            .arg(
+                self.controller_port
+                    .map(|port| port.to_string())
+                    .unwrap_or_default(),
+            )
             .arg(self.data_root)
             .arg(installers.join(" "))
             .arg(self.replica_port.to_string())

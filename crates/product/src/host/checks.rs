@@ -71,19 +71,19 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
 }
 
 /// Warns if NetworkManager may change the routes of Calico's interfaces.
-pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let flags = &run.config.mke.install_flags;
+pub(crate) fn pod_interfaces(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let flags = &run.config.mke.as_ref()?.install_flags;
     let has_calico = !flags.is_on("--swarm-only") && !flags.is_on("--unmanaged-cni");
     if !facts.network.manages_pod_interfaces || !has_calico {
-        return Vec::new();
+        return None;
     }
-    vec![CheckId::PodInterfaces.warning(
+    Some(CheckId::PodInterfaces.warning(
         id,
         "NetworkManager manages the network interfaces of pods, which can disconnect pods",
         "run as root: printf '[keyfile]\\nunmanaged-devices=interface-name:cali*;interface-name:tunl*;\
          interface-name:vxlan.calico\\n' >/etc/NetworkManager/conf.d/calico.conf && systemctl reload \
          NetworkManager",
-    )]
+    ))
 }
 
 /// Minimum memory in bytes for a manager and a worker. The UCP 3.2 system requirements specify 8 GB

@@ -29,7 +29,7 @@ pub(crate) fn of<'r>(run: &'r Run, id: HostId, facts: &Facts) -> Vec<Gap<'r>> {
 }
 
 fn of_mke<'r>(run: &'r Run, id: HostId, facts: &Facts) -> Vec<Gap<'r>> {
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let lacks_release = !has_release(run, facts);
     let needs_bundle =
         run.inputs.bundle.is_some() && !mke.has_custom_repo() && run.needs_pulled_images(id, facts);

@@ -107,14 +107,16 @@ pub(crate) fn finding(id: HostId, image: &UnavailableImage, user: &str, hint: &s
 /// Returns the installed release of MKE, if the host is the leader and MKE will be upgraded.
 fn outdated_on_leader<'f>(run: &Run, facts: &'f Facts) -> Option<&'f str> {
     let installed = facts.mke.proxy_version.as_deref()?;
-    let is_outdated = Version::parse(installed).ok()? < run.config.mke.version;
+    let is_outdated = Version::parse(installed).ok()? < run.config.mke.as_ref()?.version;
     (facts.swarm.is_leader && is_outdated).then_some(installed)
 }
 
 /// Returns the images that stand for a new release, if the host has to pull them. The complete
 /// list is only known after the installer was pulled.
 fn for_upgrade(run: &Run, id: HostId, facts: &Facts) -> Vec<String> {
-    let mke = &run.config.mke;
+    let Some(mke) = &run.config.mke else {
+        return Vec::new();
+    };
     let mut images = Vec::new();
     // `validate-bundle` reports what a bundle lacks.
     let is_bundled = run.inputs.bundle.is_some();
@@ -146,7 +148,7 @@ fn for_backup(run: &Run, facts: &Facts) -> Option<String> {
     let installed = outdated_on_leader(run, facts)?;
     let names = installer_names(run, installed);
     let has_it = names.iter().any(|name| is_at_hand(facts, name));
-    (!has_it).then(|| MKE.image(&run.config.mke.image_repo, installed))
+    (!has_it).then(|| MKE.image(&run.config.expect_mke().image_repo, installed))
 }
 
 /// Returns the installer that a restore needs for the role of a host, unless it is known to be at hand.

@@ -32,7 +32,7 @@ impl InstallerImage {
     pub(crate) fn of_mke(run: &Run, version: &str) -> Self {
         Self {
             tool: &MKE,
-            name: MKE.image(&run.config.mke.image_repo, version),
+            name: MKE.image(&run.config.expect_mke().image_repo, version),
             own_name: None,
             accepted: installer_names(run, version).into(),
         }
@@ -53,7 +53,7 @@ impl InstallerImage {
     /// Returns the installer of the configured release that a host runs in its role.
     pub(crate) fn of_host(run: &Run, id: HostId) -> Option<Self> {
         match run.role(id) {
-            Role::Manager => Some(Self::of_mke(run, run.config.mke.version.as_str())),
+            Role::Manager => Some(Self::of_mke(run, run.config.expect_mke().version.as_str())),
             Role::Msr => run.msr().map(|msr| Self::of_msr(msr, msr.version.as_str())),
             Role::Worker => None,
         }
@@ -161,4 +161,12 @@ fn peers(hosts: &Hosts, id: HostId) -> Vec<HostId> {
             && hosts.facts_of(*other).is_none_or(Facts::engine_runs)
     };
     run.ids().filter(is_peer).collect()
+}
+
+impl Run {
+    /// Returns the installer image for the configured MKE version.
+    pub fn mke_installer(&self) -> String {
+        let mke = self.config.expect_mke();
+        MKE.image(&mke.image_repo, &mke.version)
+    }
 }

@@ -91,7 +91,7 @@ impl Phase<ClusterDomain> for ListMkeImages {
         let host = cx.run.host(step.host)?;
         let has_windows = hosts.cluster.has_windows;
         let leader = &hosts[step.host];
-        let version = cx.run.config.mke.version.as_str();
+        let version = cx.run.config.expect_mke().version.as_str();
         if cx.run.replaces_mke() || hosts.cluster.mke_version() == Some(version) {
             let image = InstallerImage::of_mke(&cx.run, version);
             image.provide(cx, hosts, step.host, &leader.facts).await?;
@@ -109,7 +109,13 @@ impl Phase<ClusterDomain> for ListMkeImages {
         }
         let leader = &mut hosts[step.host];
         let mut arguments = vec!["images", "--list"];
-        if cx.run.config.mke.install_flags.is_on("--swarm-only") {
+        if cx
+            .run
+            .config
+            .expect_mke()
+            .install_flags
+            .is_on("--swarm-only")
+        {
             arguments.push("--swarm-only");
         }
         let selinux = leader.facts.system.selinux_enforcing;

@@ -46,7 +46,8 @@ pub fn needed<'i>(run: &Run, id: HostId, facts: &Facts, images: &'i [String]) ->
         .keys()
         .map(|name| repository(name))
         .collect();
-    let gets_all = run.is_manager(id) || run.config.mke.has_custom_repo() || facts.is_windows();
+    let gets_all =
+        run.is_manager(id) || run.config.expect_mke().has_custom_repo() || facts.is_windows();
     let images = images.iter().map(String::as_str);
     images
         .filter(|image| gets_all || known.contains(&repository(image)))
@@ -62,7 +63,7 @@ pub fn needs_images(hosts: &Hosts, id: HostId) -> bool {
         Mke::Installed(_) => {
             run.is_new_in_role(id, &host.facts) || cluster.outdated_mke(run).is_some()
         }
-        Mke::Unknown | Mke::Partial => false,
+        Mke::Unknown | Mke::Partial | Mke::NotWanted => false,
     };
     // A node whose engine has just started does not run MKE yet, so its release is unknown.
     let is_upgraded = host.facts.swarm.is_member() && cluster.outdated_mke(run).is_some();
@@ -93,7 +94,7 @@ pub(crate) fn gets_msr_release(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// host or in a local archive. Only the agent image is checked.
 pub fn has_release(run: &Run, facts: &Facts) -> bool {
     let name = agent_image(facts.is_windows());
-    let agent = format!("/{name}:{}", run.config.mke.version);
+    let agent = format!("/{name}:{}", run.config.expect_mke().version);
     is_in_any_repository(facts, &agent)
 }
 
@@ -119,7 +120,7 @@ pub(crate) fn is_at_hand(facts: &Facts, image: &str) -> bool {
 /// Returns the names under which a host may have the installer of an MKE release, the configured
 /// one first. Other repositories are not trusted: the installer gets access to the engine.
 pub(crate) fn installer_names(run: &Run, version: &str) -> [String; 3] {
-    [&run.config.mke.image_repo, "mirantis", "docker"].map(|from| MKE.image(from, version))
+    [&run.config.expect_mke().image_repo, "mirantis", "docker"].map(|from| MKE.image(from, version))
 }
 
 /// Returns the credentials for the registry of an image or a repository, if there are any.

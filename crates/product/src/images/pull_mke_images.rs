@@ -56,7 +56,7 @@ impl Phase<ClusterDomain> for PullMkeImages {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<PullImages> {
-        let mke = &hosts.run.config.mke;
+        let mke = hosts.run.config.expect_mke();
         Plan::for_each(hosts, "no host needs images", |id, _| {
             let change = PullImages {
                 version: mke.version.to_string(),
@@ -82,7 +82,7 @@ impl Phase<ClusterDomain> for PullMkeImages {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let host = cx.run.host(step.host)?;
-        let mke = &cx.run.config.mke;
+        let mke = cx.run.config.expect_mke();
         let custom = mke.has_custom_repo();
         let HostState { facts, notes, .. } = &hosts[step.host];
         let listed = match facts.is_windows() {

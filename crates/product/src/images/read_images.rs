@@ -141,7 +141,7 @@ pub(super) fn has_missing_installer(
 
 /// Returns whether `files` have an image of the configured MKE that the host lacks.
 fn lacks_mke_images(run: &Run, facts: &Facts, files: &[ImageFile]) -> bool {
-    let tag = format!(":{}", run.config.mke.version);
+    let tag = format!(":{}", run.config.expect_mke().version);
     let images = files.iter().flat_map(|file| &file.images);
     images
         .flat_map(|image| &image.names)

@@ -70,8 +70,8 @@ fn change(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<LoadImages> {
     let needs_all =
         is_upgraded || facts.probed.lacks_mke_images || needs_new_images(run, id, facts);
     let is_due = |file: &&ImageFile| {
-        let needs_all =
-            needs_all || run.replaces_mke() && file.has_mke(run.config.mke.version.as_str());
+        let needs_all = needs_all
+            || run.replaces_mke() && file.has_mke(run.config.expect_mke().version.as_str());
         let mut lacked = file.images.iter().filter(|image| !has_image(facts, image));
         let lacks_some = lacked.clone().next().is_some();
         match &file.fingerprint {

@@ -62,7 +62,7 @@ impl Client {
 
 /// Downloads a new client bundle. MKE adds its public key to the administrator's profile.
 pub(super) async fn download_bundle(session: &Session, hosts: &Hosts) -> Result<Bytes, String> {
-    let port = hosts.run.config.mke.controller_port();
+    let port = hosts.run.config.expect_mke().controller_port();
     let answer = session.call(port, Method::GET, "/api/clientbundle", None);
     let failed = |cause: &dyn Display| format!("MKE returned no client bundle: {cause}");
     match answer.await {
@@ -76,7 +76,7 @@ pub(super) async fn download_bundle(session: &Session, hosts: &Hosts) -> Result<
 pub(super) fn open_bundle(archive: &[u8], hosts: &Hosts) -> Result<Api, Failure> {
     let failed =
         |error: &dyn std::error::Error| Failure::new("cannot use a client bundle").caused_by(error);
-    let port = hosts.run.config.mke.controller_port();
+    let port = hosts.run.config.expect_mke().controller_port();
     let files = unpack(archive).map_err(|error| failed(&error))?;
     let file = |name: &str| {
         let found = files.iter().find(|file| file.name() == name);

@@ -114,7 +114,7 @@ impl Kubernetes {
         let session = Session::try_new(&cx.run, ca::client(cx, manager, hosts).await?, manager)?;
         let login = session.ensure_login().await;
         login.map_err(|error| error.explain("cannot log in to MKE"))?;
-        let found = Self::on_any_port(&cx.run.config.mke, Client::Session(session)).await;
+        let found = Self::on_any_port(cx.run.config.expect_mke(), Client::Session(session)).await;
         let found = found.map_err(|errors| Failure::new(describe(&errors)).hint(HINT))?;
         cx.run.cache::<Access>().has_connected.store(true, Relaxed);
         Ok(found)
@@ -137,7 +137,7 @@ async fn poll(
     hosts: &Hosts,
     api: &Api,
 ) -> Result<Polled<Option<Kubernetes>>, Failure> {
-    let (access, mke) = (cx.run.cache::<Access>(), &cx.run.config.mke);
+    let (access, mke) = (cx.run.cache::<Access>(), cx.run.config.expect_mke());
     let session = || Session::try_new(&cx.run, api.clone(), manager);
     if !access.bundle.initialized() {
         match session()?.ensure_login().await {

@@ -116,13 +116,22 @@ impl Kubernetes {
     /// Returns whether drains use Kubernetes: the cluster has it, and credentials are configured.
     /// Validation reports missing credentials.
     pub(crate) fn is_used(hosts: &Hosts) -> bool {
-        Self::is_installed(hosts) && Credentials::of(&hosts.run.config.mke).is_ok()
+        Self::is_installed(hosts) && Credentials::of(hosts.run.config.expect_mke()).is_ok()
     }
 
     pub(crate) fn is_installed(hosts: &Hosts) -> bool {
         // Without a raft leader the state of MKE is unknown, and the node may still have pods.
-        let has_mke = !matches!(hosts.cluster.mke, Mke::Absent | Mke::Partial);
-        has_mke && !hosts.run.config.mke.install_flags.is_on("--swarm-only")
+        let has_mke = !matches!(
+            hosts.cluster.mke,
+            Mke::Absent | Mke::Partial | Mke::NotWanted
+        );
+        has_mke
+            && !hosts
+                .run
+                .config
+                .expect_mke()
+                .install_flags
+                .is_on("--swarm-only")
     }
 
     /// Returns a client for the first port that serves Kubernetes: the controller's, or its own.

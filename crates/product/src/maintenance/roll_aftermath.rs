@@ -110,7 +110,7 @@ pub(super) fn left_channel(cx: &Context<ClusterDomain>, version: &str) -> Failur
     let config = &cx.run.config;
     let failure = Failure::new(format!(
         "the command has installed the engine {version}, which is outside the channel `{}`",
-        config.mcr.channel
+        config.expect_channel().name
     ));
     CheckId::EngineChannel.failure(failure.hint(format!(
         "exclude the packages `docker-ee*` from the command. Reinstall the previous engine on this \

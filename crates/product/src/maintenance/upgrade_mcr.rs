@@ -58,7 +58,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let change = ReplaceEngine {
         from,
         to: facts.probed.newest_engine.clone(),
-        channel: run.config.mcr.channel.clone(),
+        channel: run.config.expect_channel().name.clone(),
     };
     let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart)
         .doing([Effect::StopsEngine])

@@ -44,7 +44,7 @@ impl fmt::Display for ReleaseWorker {
 fn is_behind(hosts: &Hosts, facts: &Facts) -> bool {
     let is_worker = facts.swarm.is_member() && !facts.swarm.is_manager;
     // After a rollback, the label remains on workers that run the same version as the managers.
-    let wanted = hosts.run.config.mke.version.as_str();
+    let wanted = hosts.run.config.expect_mke().version.as_str();
     let is_old = facts.mke.proxy_version.as_deref() != Some(wanted);
     // A worker also stays behind if its upgrade fails after the label was removed.
     let has_missed =
@@ -144,7 +144,7 @@ impl Upgrade for UpgradeMkeOnWorkers {
     }
 
     fn plan(hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
-        let mke = &hosts.run.config.mke;
+        let mke = hosts.run.config.expect_mke();
         // A plain upgrade leaves only the workers that were inactive or held at that time.
         if WorkerUpgrade::of(&hosts.run) == WorkerUpgrade::Manual {
             return Plan::skip("`upgradeFlags` specifies a manual worker upgrade");

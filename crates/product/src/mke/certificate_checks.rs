@@ -13,7 +13,7 @@ use crate::tool::MKE;
 
 /// Returns the configured certificate with its requirements.
 pub(crate) fn wanted(hosts: &Hosts) -> Option<ServerCertificate<'_>> {
-    let configured = hosts.run.config.mke.certificates.as_ref()?;
+    let configured = hosts.run.config.mke.as_ref()?.certificates.as_ref()?;
     let mut other_names = ca::names(hosts);
     other_names.push("127.0.0.1".to_owned());
     let mut names = hosts.run.sans();
@@ -56,7 +56,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
 
 /// Warns if a certificate or key is ignored because another part is empty.
 fn incomplete(hosts: &Hosts) -> Option<Finding> {
-    let parts = &hosts.run.config.mke.certificate_parts;
+    let parts = &hosts.run.config.expect_mke().certificate_parts;
     (parts.cert.data.is_some() || parts.key.data.is_some()).then(|| {
         CheckId::Certificate.warning(
             None,

@@ -26,7 +26,7 @@ const SERVING_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Returns the configured server certificate.
 pub(crate) fn configured(run: &Run) -> Option<Certificate> {
-    let chain = decode(&run.config.mke.certificates.as_ref()?.cert);
+    let chain = decode(&run.config.expect_mke().certificates.as_ref()?.cert);
     chain.first().and_then(Certificate::read)
 }
 
@@ -38,7 +38,10 @@ pub(crate) async fn wait_until_served(
     let Some(wanted) = configured(&cx.run) else {
         return Ok(());
     };
-    let (host, port) = (cx.run.host(id)?, cx.run.config.mke.controller_port());
+    let (host, port) = (
+        cx.run.host(id)?,
+        cx.run.config.expect_mke().controller_port(),
+    );
     let what = "MKE to serve the new certificate";
     let done = cx.wait_until(id, what, Polling::until(SERVING_TIMEOUT), || async {
         Ok(match served(host, port).await {

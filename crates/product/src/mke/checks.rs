@@ -20,7 +20,7 @@ use crate::tool::{LABEL_OPERATION, LABEL_VERSION, MKE};
 /// Checks that the configured release can be reached from the installed one in a single upgrade.
 pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
-    let wanted = &run.config.mke.version;
+    let wanted = &run.config.expect_mke().version;
     let Some(text) = cluster.mke_version() else {
         return Vec::new();
     };
@@ -68,13 +68,13 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
 
 /// Checks the upgrade requirements early, because the installer runs only after hosts have changed.
 fn upgrade(hosts: &Hosts) -> Vec<Finding> {
-    let flags = &hosts.run.config.mke.upgrade_flags;
+    let flags = &hosts.run.config.expect_mke().upgrade_flags;
     let old = old_engines(hosts).into_iter();
     let mut found = Vec::from_iter(old.map(|finding| unless_forced(finding, flags)));
     if hosts
         .run
         .config
-        .mke
+        .expect_mke()
         .install_flags
         .is_on(Flags::FORCE_MINIMUMS)
         && !flags.is_on(Flags::FORCE_MINIMUMS)
@@ -118,7 +118,7 @@ fn small_hosts(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports the engines that are too old for the configured release, even after their own upgrade.
 fn old_engines(hosts: &Hosts) -> Vec<Finding> {
-    let (run, version) = (&hosts.run, &hosts.run.config.mke.version);
+    let (run, version) = (&hosts.run, &hosts.run.config.expect_mke().version);
     let (upgraded, stay): (Vec<_>, Vec<_>) = hops::outdated(hosts, version)
         .partition(|(id, ..)| versions::outdated(run, *id, &hosts[*id].facts).is_some());
     let mut found = Vec::from_iter(upgraded.first().and_then(|_| old_channel(run)));
@@ -141,7 +141,9 @@ fn old_engines(hosts: &Hosts) -> Vec<Finding> {
 /// Reports a channel whose engines are too old for MKE, whatever the flags of the installer are.
 fn old_channel(run: &Run) -> Option<Finding> {
     let mut config = run.config.clone();
-    config.mke.install_flags = Flags::default();
+    if let Some(mke) = &mut config.mke {
+        mke.install_flags = Flags::default();
+    }
     let found = config.incompatibility(&run.inputs.compatibility)?;
     found
         .is_refused
@@ -216,7 +218,7 @@ pub(crate) fn installer_other_than(hosts: &Hosts, ours: &[Operation]) -> Vec<Fin
 
 /// Reports settings that the installer would reject after the engines and the swarm were created.
 pub(crate) fn invalid_settings(hosts: &Hosts) -> Option<Finding> {
-    let mke = &hosts.run.config.mke;
+    let mke = hosts.run.config.expect_mke();
     let installs = hosts.cluster.mke_version().is_none() && hosts.cluster.mke != Mke::Unknown;
     let error = mke.settings().err().filter(|_| installs)?;
     let message = format!("cannot install MKE with `{}`: {error}", mke.settings_key());
@@ -226,7 +228,7 @@ pub(crate) fn invalid_settings(hosts: &Hosts) -> Option<Finding> {
 /// Reports missing admin credentials if `nodesHealthRetry` needs them.
 pub(crate) fn credentials(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     if mke.nodes_health_retry == 0 || (mke.admin_username.is_some() && mke.admin_password.is_some())
     {
         return Vec::new();
@@ -247,7 +249,7 @@ pub(crate) fn old_engine(hosts: &Hosts) -> Option<Finding> {
     }
     Some(unless_forced(
         old_channel(run)?,
-        &run.config.mke.install_flags,
+        &run.config.expect_mke().install_flags,
     ))
 }
 
@@ -267,7 +269,7 @@ pub(crate) fn unsupported_release(message: String) -> Finding {
 /// Warns of managers that get their address as a name, because no `--san` is given.
 pub(crate) fn default_sans(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    if run.config.mke.install_flags.has("--san") {
+    if run.config.expect_mke().install_flags.has("--san") {
         return Vec::new();
     }
     let labels = hosts

@@ -29,7 +29,7 @@ impl fmt::Display for WriteCloudConfig {
 
 /// Returns the desired configuration file, if any.
 fn wanted(run: &Run, facts: &Facts) -> Option<SecretFile> {
-    let cloud = run.config.mke.cloud.as_ref()?;
+    let cloud = run.config.expect_mke().cloud.as_ref()?;
     // Validation rejects hosts without a supported platform.
     let platform = facts.platform().ok()?;
     platform.cloud_config(&cloud.provider, cloud.config_data.clone()?)
@@ -48,7 +48,7 @@ impl Phase<ClusterDomain> for ConfigureCloudProvider {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteCloudConfig> {
-        let cloud = hosts.run.config.mke.cloud.as_ref();
+        let cloud = hosts.run.config.expect_mke().cloud.as_ref();
         let Some(cloud) = cloud.filter(|cloud| cloud.config_data.is_some()) else {
             return Plan::skip("no cloud configuration is given");
         };

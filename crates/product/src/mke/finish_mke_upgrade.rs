@@ -49,7 +49,7 @@ impl Phase<ClusterDomain> for FinishMkeUpgrade {
         let installed = hosts
             .cluster
             .mke_version()
-            .unwrap_or(hosts.run.config.mke.version.as_str());
+            .unwrap_or(hosts.run.config.expect_mke().version.as_str());
         let change = upgrade_mke::change(hosts, installed);
         let why = "an earlier run started the upgrade, but did not finish it";
         let step = Step::new(host, change, why, Disruption::Restart).doing([Effect::UpgradesMke]);

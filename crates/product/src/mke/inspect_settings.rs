@@ -27,7 +27,7 @@ impl Observe<ClusterDomain> for InspectSettings {
     }
 
     fn is_needed(&self, run: &Run, id: HostId, facts: &Facts) -> bool {
-        let mke = &run.config.mke;
+        let mke = run.config.expect_mke();
         let is_configured = mke.license.is_some() || mke.config_data.is_some();
         is_configured
             && run.is_manager(id)
@@ -55,7 +55,7 @@ impl Observe<ClusterDomain> for InspectSettings {
 }
 
 async fn license(cx: &Context<ClusterDomain>, id: HostId) -> Option<Agreement> {
-    let configured = Fingerprint::of(cx.run.config.mke.license.as_ref()?.expose_secret())?;
+    let configured = Fingerprint::of(cx.run.config.expect_mke().license.as_ref()?.expose_secret())?;
     match Fingerprint::read(&cx.run, id).await {
         Ok(actual) => Some(configured.compare(actual)),
         Err(failure) => {
@@ -67,7 +67,7 @@ async fn license(cx: &Context<ClusterDomain>, id: HostId) -> Option<Agreement> {
 
 /// `check settings` shows why the result is unknown.
 async fn document(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) -> Option<Agreement> {
-    let configured = cx.run.config.mke.settings().ok()?;
+    let configured = cx.run.config.expect_mke().settings().ok()?;
     let actual = settings::read(cx, id, hosts).await.ok()?.ok()?;
     Some(configured.agreement(&actual))
 }

@@ -69,10 +69,10 @@ fn earlier_attempt(hosts: &Hosts, facts: &Facts) -> Option<Earlier> {
         return None;
     }
     match hosts.cluster.mke {
-        Mke::Unknown => None,
+        Mke::Unknown | Mke::NotWanted => None,
         Mke::Absent | Mke::Partial if facts.mke.services.is_empty() => Some(Earlier::Remove),
         Mke::Absent | Mke::Partial | Mke::Installed(_) => {
-            let wanted = hosts.run.config.mke.version.as_str();
+            let wanted = hosts.run.config.expect_mke().version.as_str();
             (found.label(LABEL_VERSION) == wanted).then_some(Earlier::Keep)
         }
     }
@@ -91,7 +91,7 @@ impl fmt::Display for Install {
 }
 
 pub fn operation(run: &Run) -> Operation {
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let mut given = run.install_flags();
     let mut secrets = take_secrets(&mut given);
     let mut flags = given.shell_words();
@@ -169,12 +169,14 @@ impl Phase<ClusterDomain> for InstallMke {
                     return Plan::skip(format!("MKE {version} is already installed"));
                 }
                 // Validation rejects both states before any change.
-                Mke::Unknown => return Plan::skip("cannot determine whether MKE is installed"),
+                Mke::Unknown | Mke::NotWanted => {
+                    return Plan::skip("cannot determine whether MKE is installed");
+                }
                 Mke::Partial => return Plan::skip("MKE is partially installed"),
             }
         }
         let change = Install {
-            unpinned_flags: operation.unpinned_flags(&hosts.run.config.mke.install_flags),
+            unpinned_flags: operation.unpinned_flags(&hosts.run.config.expect_mke().install_flags),
             version: operation.version,
             image: operation.image,
             flags: operation.flags,
@@ -206,9 +208,9 @@ impl Phase<ClusterDomain> for InstallMke {
     }
 
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
-        let config = hosts.run.config.mke.config_data.as_ref();
+        let config = hosts.run.config.expect_mke().config_data.as_ref();
         json!([
-            operation(&hosts.run).values(&hosts.run.config.mke.install_flags),
+            operation(&hosts.run).values(&hosts.run.config.expect_mke().install_flags),
             config.map(ExposeSecret::expose_secret)
         ])
     }
@@ -220,7 +222,7 @@ impl Phase<ClusterDomain> for InstallMke {
     }
 
     fn predict(&self, step: &Step<&Install>, hosts: &mut Hosts) {
-        let has_other_license = hosts.run.config.mke.install_flags.has("--license");
+        let has_other_license = hosts.run.config.expect_mke().install_flags.has("--license");
         let leader = &mut hosts[step.host];
         leader.notes.mke_disturbed = true;
         // The installer of an earlier run may have got other values.
@@ -269,7 +271,7 @@ impl Phase<ClusterDomain> for InstallMke {
             }
             hosts[step.host].notes.mke_install = Attempt::Started(before);
         }
-        let config = cx.run.config.mke.config_data.clone();
+        let config = cx.run.config.expect_mke().config_data.clone();
         if let Some(data) = config.clone().filter(|_| !step.change.is_under_way) {
             installer_config::create(&manager, data).await?;
         }
@@ -345,7 +347,7 @@ async fn keep(
         );
         cx.warn(Some(step.host), message, Some(&hint));
     }
-    if cx.run.config.mke.config_data.is_some() {
+    if cx.run.config.expect_mke().config_data.is_some() {
         remove_config(cx, step.host).await?;
     }
     facts.update(

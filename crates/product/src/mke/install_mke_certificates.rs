@@ -43,7 +43,7 @@ fn hash(text: &SecretString) -> String {
 
 /// Returns the three certificate files, if all are configured.
 fn wanted(run: &Run) -> Option<BTreeMap<&'static str, SecretString>> {
-    let certificates = run.config.mke.certificates.as_ref()?;
+    let certificates = run.config.expect_mke().certificates.as_ref()?;
     Some(BTreeMap::from([
         ("ca.pem", certificates.ca.clone()),
         ("cert.pem", certificates.cert.clone()),
@@ -107,7 +107,7 @@ impl Phase<ClusterDomain> for InstallMkeCertificates {
         }
         let disruption = match hosts.cluster.mke {
             Mke::Installed(_) => Disruption::Restart,
-            Mke::Absent | Mke::Unknown | Mke::Partial => Disruption::Live,
+            Mke::Absent | Mke::Unknown | Mke::Partial | Mke::NotWanted => Disruption::Live,
         };
         let why = "the server certificate differs";
         let mut steps: Vec<Step<WriteCertificates>> = hosts

@@ -348,7 +348,7 @@ async fn list_since(cx: &Context<ClusterDomain>, hosts: &Hosts, start: Instant) 
 }
 
 async fn request(cx: &Context<ClusterDomain>, hosts: &Hosts, api: &mut Option<Api>) -> Listing {
-    let mke = &cx.run.config.mke;
+    let mke = cx.run.config.expect_mke();
     Credentials::of(mke).map_err(|error| error.failure())?;
     let leader = hosts.cluster.leader;
     let leader = leader.ok_or_else(|| Failure::new("there is no manager"))?;

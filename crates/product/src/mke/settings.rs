@@ -45,7 +45,7 @@ pub(super) async fn read(
     }
     let session = Session::try_new(&cx.run, ca::client(cx, id, hosts).await?, id)?;
     let answer = session
-        .read(cx.run.config.mke.controller_port(), PATH)
+        .read(cx.run.config.expect_mke().controller_port(), PATH)
         .await
         .map_err(|error| match error {
             SessionError::Login(error) => error.explain("cannot log in to MKE"),

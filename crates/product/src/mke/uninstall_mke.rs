@@ -181,13 +181,18 @@ fn operation(run: &Run, version: &str, cluster_id: &str, configs: Configs) -> Op
         flags.push("--purge-config".to_owned());
     }
     // With this flag, the user manages the network plugin and its files.
-    if run.config.mke.install_flags.is_on("--unmanaged-cni") {
+    if run
+        .config
+        .expect_mke()
+        .install_flags
+        .is_on("--unmanaged-cni")
+    {
         flags.push("--unmanaged-cni".to_owned());
     }
     Operation {
         tool: &UNINSTALLER,
         name: "uninstall-ucp",
-        image: MKE.image(&run.config.mke.image_repo, version),
+        image: MKE.image(&run.config.expect_mke().image_repo, version),
         version: version.to_owned(),
         flags,
         secrets: Vec::new(),

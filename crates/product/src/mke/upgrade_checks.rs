@@ -56,7 +56,7 @@ pub(super) async fn run(
         }
         Err(failure) => return refuse(cx, id, failure, "cannot be started"),
     };
-    let given = &cx.run.config.mke.upgrade_flags;
+    let given = &cx.run.config.expect_mke().upgrade_flags;
     // These flags of the upgrade affect its checks. launchpad may have added the last two itself.
     let flags = [
         Flags::FORCE_MINIMUMS,
@@ -151,7 +151,7 @@ pub(super) fn override_hint(run: &Run, failure: &Failure) -> Option<String> {
                 format!("If it cannot hold back workers, and all may restart at once without a drain, add `{flag}=false`")
             })
         } else {
-            let is_on = run.config.mke.upgrade_flags.is_on(flag);
+            let is_on = run.config.expect_mke().upgrade_flags.is_on(flag);
             (!is_on).then(|| format!("If the cluster works without this requirement, add `{flag}`"))
         }
     })?;

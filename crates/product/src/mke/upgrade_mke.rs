@@ -63,7 +63,7 @@ impl fmt::Display for Upgrade {
 }
 
 pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let given = &mke.upgrade_flags;
     let mut own = given.clone();
     let secrets = take_secrets(&mut own);
@@ -107,7 +107,7 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
 /// Returns whether saved plans omit [`FORCE_BACKUP`]. They pin it only as the sign of `--no-backup`,
 /// or as a configured flag.
 fn is_force_unpinned(run: &Run) -> bool {
-    run.inputs.stores_backups && !run.config.mke.upgrade_flags.has(FORCE_BACKUP)
+    run.inputs.stores_backups && !run.config.expect_mke().upgrade_flags.has(FORCE_BACKUP)
 }
 
 /// See [`Phase::values`].
@@ -116,12 +116,12 @@ pub(crate) fn values(hosts: &Hosts) -> Value {
     if is_force_unpinned(&hosts.run) {
         operation.flags.retain(|flag| flag != FORCE_BACKUP);
     }
-    operation.values(&hosts.run.config.mke.upgrade_flags)
+    operation.values(&hosts.run.config.expect_mke().upgrade_flags)
 }
 
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
     let operation = operation(&hosts.run, &hosts.cluster);
-    let mut unpinned_flags = operation.unpinned_flags(&hosts.run.config.mke.upgrade_flags);
+    let mut unpinned_flags = operation.unpinned_flags(&hosts.run.config.expect_mke().upgrade_flags);
     unpinned_flags.extend(is_force_unpinned(&hosts.run).then(|| FORCE_BACKUP.to_owned()));
     Upgrade {
         unpinned_flags,
@@ -156,7 +156,9 @@ impl Phase<ClusterDomain> for UpgradeMke {
         let (Some(from), Some(leader)) = (cluster.outdated_mke(run), cluster.leader) else {
             return Plan::skip(match &cluster.mke {
                 Mke::Installed(version) => format!("MKE {version} is already installed"),
-                Mke::Absent | Mke::Unknown | Mke::Partial => "MKE is not installed".to_owned(),
+                Mke::Absent | Mke::Unknown | Mke::Partial | Mke::NotWanted => {
+                    "MKE is not installed".to_owned()
+                }
             });
         };
         let why = format!("MKE {from} is installed");

@@ -74,7 +74,7 @@ impl Phase<ClusterDomain> for ValidateMkeHealth {
             starting(&hosts[id].facts).is_some() || hosts[id].facts.probed.lacks_mke_images
         });
         let change = WaitForMke {
-            node_rounds: hosts.run.config.mke.nodes_health_retry,
+            node_rounds: hosts.run.config.expect_mke().nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
                 true => RECOVERY_TIMEOUT,
                 false => STEADY_TIMEOUT,
@@ -167,7 +167,7 @@ fn mark_healthy(hosts: &mut Hosts) {
 async fn ping_all(cx: &Context<ClusterDomain>, managers: &[HostId]) -> Result<Polled<()>, Failure> {
     let answers = futures_util::future::join_all(managers.iter().map(|&id| async move {
         let host = cx.run.host(id)?;
-        let port = cx.run.config.mke.controller_port();
+        let port = cx.run.config.expect_mke().controller_port();
         Ok::<_, Failure>(handshake::ping(host, port, REQUEST_TIMEOUT).await)
     }))
     .await;

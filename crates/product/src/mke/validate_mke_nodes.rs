@@ -44,7 +44,7 @@ impl Phase<ClusterDomain> for ValidateMkeNodes {
 
     fn scope(&self, run: &Run, _: &Cluster) -> Scope {
         // With all hosts as participants, the check starts after the last join.
-        Scope::Together(match run.config.mke.nodes_health_retry {
+        Scope::Together(match run.config.expect_mke().nodes_health_retry {
             0 => Vec::new(),
             _ => run.ids().collect(),
         })
@@ -52,7 +52,7 @@ impl Phase<ClusterDomain> for ValidateMkeNodes {
 
     fn plan(&self, hosts: &Hosts) -> Plan<WaitForAllNodes> {
         let cluster = &hosts.cluster;
-        if hosts.run.config.mke.nodes_health_retry == 0 {
+        if hosts.run.config.expect_mke().nodes_health_retry == 0 {
             return Plan::skip("`nodesHealthRetry` is not set");
         }
         let Some(leader) = cluster.leader.filter(|_| cluster.mke_version().is_some()) else {
@@ -83,7 +83,8 @@ impl Phase<ClusterDomain> for ValidateMkeNodes {
         step: &Step<&WaitForAllNodes>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let timeout = (TIMEOUT_PER_RETRY * cx.run.config.mke.nodes_health_retry).max(MIN_TIMEOUT);
+        let timeout =
+            (TIMEOUT_PER_RETRY * cx.run.config.expect_mke().nodes_health_retry).max(MIN_TIMEOUT);
         readiness::wait_for_all(cx, step.host, hosts, &step.change.ignored, timeout).await
     }
 }

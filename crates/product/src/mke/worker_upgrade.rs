@@ -35,7 +35,7 @@ pub(crate) enum WorkerUpgrade {
 
 impl WorkerUpgrade {
     pub(crate) fn of(run: &Run) -> Self {
-        match run.config.mke.upgrade_flags.switch(MANUAL) {
+        match run.config.expect_mke().upgrade_flags.switch(MANUAL) {
             None => Self::Rolling,
             Some(true) => Self::Manual,
             Some(false) => Self::Plain,

@@ -53,7 +53,7 @@ pub(crate) fn warn_of_scheduling(cx: &Context<ClusterDomain>, plan: &PlanReport)
     if !matches!(cx.run.inputs.job, Job::Apply(_)) || !plan.steps.iter().any(runs_installer) {
         return;
     }
-    if let Some(text) = &cx.run.config.mke.config_data
+    if let Some(text) = &cx.run.config.expect_mke().config_data
         && let Ok(configured) = MkeSettings::parse(text.expose_secret())
         && MkeSettings::parse(RULE).is_ok_and(|rule| rule.agreement(&configured) == Agreement::Same)
     {
@@ -88,7 +88,8 @@ fn fit(hosts: &Hosts) -> Vec<Finding> {
         .filter(|installed| *installed < msr.version)
         .find_map(|installed| {
             let engine = run.config.mcr.newest_engine()?;
-            let fit = compatibility.fits_msr(&installed, Some(&engine), &run.config.mke.version);
+            let fit =
+                compatibility.fits_msr(&installed, Some(&engine), &run.config.expect_mke().version);
             match fit {
                 MsrFit::NewEngine(until) => Some((installed, until)),
                 MsrFit::Yes | MsrFit::OldEngine(_) | MsrFit::OldMke(_) => None,
@@ -128,7 +129,7 @@ fn is_installed(hosts: &Hosts, wanted: &config::Msr) -> bool {
             version == Some(wanted.version.as_str()) && !needs_engine(run, id, facts)
         })
     };
-    hosts.cluster.mke_version() == Some(run.config.mke.version.as_str())
+    hosts.cluster.mke_version() == Some(run.config.expect_mke().version.as_str())
         && run.msr_hosts().into_iter().all(is_done)
 }
 
@@ -233,7 +234,7 @@ fn health(hosts: &Hosts) -> Vec<Finding> {
                  still exist. On each MSR host, start the engine and the containers that `docker \
                  ps -a --filter name={MSR_PREFIX}` lists, and check the network between the hosts"
             ),
-            MsrProblem::Login if hosts.run.config.mke.certificates.is_some() => {
+            MsrProblem::Login if hosts.run.config.expect_mke().certificates.is_some() => {
                 "check `spec.mke.adminUsername` and `spec.mke.adminPassword`. If they are correct, MSR may not know the \
                  CA of MKE's certificate: run the vendor's `reconfigure` with `--ucp-ca`"
             }
@@ -399,7 +400,7 @@ fn unmanaged_on_new_engine(hosts: &Hosts) -> Option<Finding> {
     hosts.facts().find_map(|(id, facts)| {
         let installed = Version::parse(facts.msr.as_ref()?.version.as_deref()?).ok()?;
         let compatibility = &run.inputs.compatibility;
-        let fit = compatibility.fits_msr(&installed, Some(&engine), &run.config.mke.version);
+        let fit = compatibility.fits_msr(&installed, Some(&engine), &run.config.expect_mke().version);
         (matches!(fit, MsrFit::NewEngine(_)) && needs_engine(run, id, facts)).then(|| {
             CheckId::MsrCompatibility.error(
                 id,

@@ -27,7 +27,7 @@ pub(crate) fn port(run: &Run, msr: Option<&MsrOnHost>) -> u16 {
 
 /// Returns the administrator's username and password, which MSR uses to log in to MKE.
 pub(crate) fn login(run: &Run) -> Option<(String, SecretString)> {
-    let (mke, flags) = (&run.config.mke, &run.msr()?.install_flags);
+    let (mke, flags) = (run.config.mke.as_ref()?, &run.msr()?.install_flags);
     let username = flags.value("--ucp-username").map(str::to_owned);
     let username = username.or_else(|| mke.admin_username.clone());
     let password = flags.value("--ucp-password").map(SecretString::from);

@@ -294,7 +294,7 @@ pub(crate) fn values(run: &Run) -> serde_json::Value {
 
 /// Returns the address at which MSR hosts reach MKE: a host name, plus the port unless it is 443.
 fn mke_address(hosts: &Hosts) -> String {
-    let url = hosts.run.config.mke_url();
+    let url = hosts.run.config.mke_url().unwrap_or_default();
     let place = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
     let place = place.split('/').next().unwrap_or_default();
     let (name, port) = match place.rsplit_once(':') {

@@ -85,7 +85,7 @@ impl Phase<ClusterDomain> for CollectImages {
     fn plan(&self, hosts: &Hosts) -> Plan<Collect> {
         let config = &hosts.run.config;
         let step = |id: HostId| {
-            let mut products = vec![format!("MKE {}", config.mke.version)];
+            let mut products = vec![format!("MKE {}", config.expect_mke().version)];
             // MSR runs on Linux only.
             let msr = config.msr.iter().filter(|_| !hosts[id].facts.is_windows());
             products.extend(msr.map(|msr| format!("MSR {}", msr.version)));
@@ -150,7 +150,7 @@ async fn collect(
     let facts = &hosts[id].facts;
     let config = &cx.run.config;
     let mut question = vec!["images", "--list"];
-    if config.mke.install_flags.is_on("--swarm-only") {
+    if config.expect_mke().install_flags.is_on("--swarm-only") {
         question.push("--swarm-only");
     }
     let image = cx.run.mke_installer();
@@ -164,7 +164,7 @@ async fn collect(
     let mut pairs = mke_pairs(&cx.run, &listed);
     // The site may not have the mirror in its configuration.
     pairs.extend(mke_pairs(&cx.run, &[image]));
-    let version = config.mke.version.to_string();
+    let version = config.expect_mke().version.to_string();
     take(cx, draft, id, facts, pairs, (&MKE, version)).await?;
     if let Some(msr) = &config.msr {
         let version = msr.version.to_string();
@@ -192,14 +192,14 @@ async fn collect_for_windows(
     let listed =
         listed.ok_or_else(|| Failure::new("the MKE installer lists no image for Windows"))?;
     let pairs = mke_pairs(&cx.run, listed);
-    let version = cx.run.config.mke.version.to_string();
+    let version = cx.run.config.expect_mke().version.to_string();
     take(cx, draft, id, &hosts[id].facts, pairs, (&MKE, version)).await
 }
 
 /// Returns two names for each MKE image: the name to pull from the configured repository, and the
 /// vendor's name, which MKE expects.
 fn mke_pairs(run: &Run, listed: &[String]) -> Vec<(String, String)> {
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let pairs = listed.iter().map(|name| match mke.has_custom_repo() {
         true => (in_repository(&mke.image_repo, name), vendor_name(name)),
         false => (name.clone(), name.clone()),

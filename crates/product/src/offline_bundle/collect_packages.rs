@@ -58,7 +58,7 @@ impl Phase<ClusterDomain> for CollectPackages {
     fn plan(&self, hosts: &Hosts) -> Plan<Collect> {
         Plan::for_each(hosts, "no host can collect packages", |id, host| {
             let change = Collect {
-                channel: hosts.run.config.mcr.channel.clone(),
+                channel: hosts.run.config.expect_channel().name.clone(),
                 system: host.facts.system.os.name.clone(),
             };
             let why = "offline hosts need them";

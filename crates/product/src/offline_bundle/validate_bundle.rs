@@ -58,7 +58,7 @@ fn lacks(run: &Run, id: HostId, bundle: &OfflineBundle, what: &str, from: &str) 
 fn packages(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Option<Finding> {
     // Another check rejects hosts with an unsupported platform.
     let support = facts.platform().ok()?.support();
-    let channel = &run.config.mcr.channel;
+    let channel = &run.config.expect_channel().name;
     if !needs_engine(run, id, facts) || bundle.packages(&support.system, channel).is_some() {
         return None;
     }
@@ -73,7 +73,7 @@ fn images(run: &Run, bundle: &OfflineBundle, id: HostId, facts: &Facts) -> Vec<F
         return Vec::new();
     };
     let machine = platform.support().machine;
-    let mke = &run.config.mke;
+    let mke = run.config.expect_mke();
     let mut wanted = Vec::new();
     // With a custom repository, the site's own registry may provide the images.
     let comes_from_outside = !mke.has_custom_repo() && !has_release(run, facts);

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::ports::{Closed, FORCE_PORTS, Participant, Tested, Untested, test_needs};
+use crate::ports::{Closed, FORCE_PORTS, Participant, Tested, Untested, forces_ports, test_needs};
 use crate::run::failure::fail_with_all;
 use crate::run::{Cluster, ClusterDomain, Hosts, Job, Run};
 
@@ -60,8 +60,7 @@ fn begins_upgrade(run: &Run, cluster: &Cluster) -> bool {
 
 /// Returns whether the installer will test the ports, too.
 fn installer_tests(hosts: &Hosts) -> bool {
-    begins_upgrade(&hosts.run, &hosts.cluster)
-        && !hosts.run.config.mke.upgrade_flags.is_on(FORCE_PORTS)
+    begins_upgrade(&hosts.run, &hosts.cluster) && !forces_ports(&hosts.run)
 }
 
 /// Says that the plan of an upgrade cannot warn of closed ports, because their test starts listeners.

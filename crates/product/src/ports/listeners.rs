@@ -53,14 +53,14 @@ fn new_monitoring_ports(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<u16> {
         return Vec::new();
     }
     let ports = |release: &Version, is_manager| {
-        taken_among(MONITORING_PORTS, &run.config, release, is_manager)
+        taken_among(MONITORING_PORTS, &run.config, Some(release), is_manager)
     };
     let held = match facts.mke.proxy_version.as_deref().map(Version::parse) {
         Some(Ok(installed)) => ports(&installed, facts.swarm.is_manager),
         None if facts.mke.containers.is_empty() => Vec::new(),
         None | Some(Err(_)) => return Vec::new(),
     };
-    let mut wanted = ports(&run.config.mke.version, run.is_manager(id));
+    let mut wanted = ports(&run.config.expect_mke().version, run.is_manager(id));
     wanted.retain(|port| !held.contains(port));
     wanted
 }

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use config::{Config, Flags, Role, Version};
+use config::{Config, Flags, Mke, Role, Version};
 use configurer::ports::{Firewall, Port};
 use phase::{Failure, HostId};
 use rig::{Command, Host};
@@ -54,8 +54,9 @@ enum By {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum For {
-    /// Required by swarm or MKE.
-    Cluster,
+    /// Required by the swarm itself. All other purposes need MKE.
+    Swarm,
+    Mke,
     Kubernetes,
     /// The pod network, if MKE manages it.
     PodNetwork,
@@ -78,26 +79,26 @@ type Row = (Port, On, By, For, Releases);
 #[rustfmt::skip]
 const PORTS: &[Row] = &[
     (Port::tcp(179), On::All, By::All, For::Bgp, ALWAYS),
-    (Port::tcp(443), On::Managers, By::All, For::Cluster, ALWAYS),
-    (Port::tcp(2376), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(2377), On::Managers, By::All, For::Cluster, ALWAYS),
-    (Port::udp(4789), On::All, By::All, For::Cluster, ALWAYS),
+    (Port::tcp(443), On::Managers, By::All, For::Mke, ALWAYS),
+    (Port::tcp(2376), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(2377), On::Managers, By::All, For::Swarm, ALWAYS),
+    (Port::udp(4789), On::All, By::All, For::Swarm, ALWAYS),
     (Port::tcp(6443), On::Managers, By::All, For::Kubernetes, ALWAYS),
     (Port::tcp(6444), On::All, By::Itself, For::Kubernetes, ALWAYS),
-    (Port::tcp(7946), On::All, By::All, For::Cluster, ALWAYS),
-    (Port::udp(7946), On::All, By::All, For::Cluster, ALWAYS),
+    (Port::tcp(7946), On::All, By::All, For::Swarm, ALWAYS),
+    (Port::udp(7946), On::All, By::All, For::Swarm, ALWAYS),
     (Port::tcp(9099), On::All, By::Itself, For::PodNetwork, ALWAYS),
     (Port::tcp(10250), On::All, By::Managers, For::Kubernetes, ALWAYS),
-    (Port::tcp(12376), On::All, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12378), On::All, By::Itself, For::Cluster, ALWAYS),
-    (Port::tcp(12379), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12380), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12381), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12382), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12383), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12384), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12385), On::Managers, By::Managers, For::Cluster, ALWAYS),
-    (Port::tcp(12386), On::Managers, By::Managers, For::Cluster, ALWAYS),
+    (Port::tcp(12376), On::All, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12378), On::All, By::Itself, For::Mke, ALWAYS),
+    (Port::tcp(12379), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12380), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12381), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12382), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12383), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12384), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12385), On::Managers, By::Managers, For::Mke, ALWAYS),
+    (Port::tcp(12386), On::Managers, By::Managers, For::Mke, ALWAYS),
     (Port::tcp(12387), On::Managers, By::Managers, For::Optional, ALWAYS),
     (Port::tcp(12388), On::Managers, By::All, For::Kubernetes, ALWAYS),
     (Port::tcp(12390), On::Managers, By::Managers, For::Optional, ALWAYS),
@@ -119,6 +120,11 @@ const MONITORING_PORTS: &[Row] = &[
 /// The flag with which the installer upgrades MKE despite closed ports.
 pub(crate) const FORCE_PORTS: &str = "--force-port-check";
 
+fn forces_ports(run: &Run) -> bool {
+    let mke = run.config.mke.as_ref();
+    mke.is_some_and(|mke| mke.upgrade_flags.is_on(FORCE_PORTS))
+}
+
 /// A port that the cluster uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Need {
@@ -131,7 +137,7 @@ struct Need {
 
 /// Returns all ports of the configured release.
 fn needs(config: &Config) -> Vec<Need> {
-    let release = &config.mke.version;
+    let release = config.mke.as_ref().map(|mke| &mke.version);
     let mut needs = needs_among(PORTS, config, release);
     for need in needs_among(MONITORING_PORTS, config, release) {
         needs.push(Need {
@@ -142,12 +148,17 @@ fn needs(config: &Config) -> Vec<Need> {
     needs
 }
 
-fn needs_among(table: &[Row], config: &Config, release: &Version) -> Vec<Need> {
-    let flags = &config.mke.install_flags;
+/// Returns the ports of `table` for a `release` of MKE, or those of the swarm alone.
+fn needs_among(table: &[Row], config: &Config, release: Option<&Version>) -> Vec<Need> {
+    let no_flags = Flags::default();
+    let flags = config
+        .mke
+        .as_ref()
+        .map_or(&no_flags, |mke| &mke.install_flags);
     let given = |flag: &str| flags.value(flag).and_then(|port| port.parse().ok());
     let data_path = config.mcr.swarm_install_flags.value("--data-path-port");
     let is_used = |purpose: For| match purpose {
-        For::Cluster | For::Optional => true,
+        For::Swarm | For::Mke | For::Optional => true,
         For::Kubernetes => !flags.is_on("--swarm-only"),
         For::PodNetwork | For::Bgp => {
             !flags.is_on("--swarm-only") && !flags.is_on("--unmanaged-cni")
@@ -155,10 +166,13 @@ fn needs_among(table: &[Row], config: &Config, release: &Version) -> Vec<Need> {
     };
     let used = table
         .iter()
-        .filter(|(.., purpose, releases)| is_used(*purpose) && releases.contains(&release.minor()));
+        .filter(|(.., purpose, releases)| match release {
+            Some(release) => is_used(*purpose) && releases.contains(&release.minor()),
+            None => *purpose == For::Swarm,
+        });
     let needs = used.map(|&(mut port, on, by, purpose, _)| {
         let moved = match (port, purpose) {
-            (Port { number: 443, .. }, _) => Some(config.mke.controller_port()),
+            (Port { number: 443, .. }, _) => config.mke.as_ref().map(Mke::controller_port),
             (Port { number: 2376, .. }, _) => given("--swarm-port"),
             (Port { number: 6443, .. }, _) => given("--kube-apiserver-port"),
             (Port { number: 4789, .. }, _) => data_path.and_then(|port| port.parse().ok()),
@@ -172,7 +186,7 @@ fn needs_among(table: &[Row], config: &Config, release: &Version) -> Vec<Need> {
             is_required: match purpose {
                 For::Optional => false,
                 For::Bgp => disables_vxlan(flags),
-                For::Cluster | For::Kubernetes | For::PodNetwork => true,
+                For::Swarm | For::Mke | For::Kubernetes | For::PodNetwork => true,
             },
         }
     });
@@ -197,10 +211,16 @@ pub(crate) fn disables_vxlan(flags: &Flags) -> bool {
 
 /// Returns the TCP ports that the cluster uses on a host with this role, except for monitoring.
 pub(crate) fn taken(config: &Config, role: Role) -> Vec<u16> {
-    taken_among(PORTS, config, &config.mke.version, role == Role::Manager)
+    let release = config.mke.as_ref().map(|mke| &mke.version);
+    taken_among(PORTS, config, release, role == Role::Manager)
 }
 
-fn taken_among(table: &[Row], config: &Config, release: &Version, is_manager: bool) -> Vec<u16> {
+fn taken_among(
+    table: &[Row],
+    config: &Config,
+    release: Option<&Version>,
+    is_manager: bool,
+) -> Vec<u16> {
     let needs = needs_among(table, config, release).into_iter();
     let of_role = needs.filter(|need| need.on.includes(is_manager));
     let tcp = of_role.filter(|need| need.port == Port::tcp(need.port.number));
@@ -294,7 +314,7 @@ pub struct Tested {
 pub async fn test(run: &Run, parties: Vec<Participant>) -> Tested {
     let mut tested = test_needs(run, parties).await;
     for closed in &mut tested.closed {
-        if closed.is_only_for_monitoring() && !run.config.mke.upgrade_flags.is_on(FORCE_PORTS) {
+        if closed.is_only_for_monitoring() && !forces_ports(run) {
             closed.mention_upgrade();
         }
     }

@@ -46,7 +46,7 @@ pub(super) async fn confirm(
 async fn wait(cx: &Context<ClusterDomain>, manager: HostId, hosts: &Hosts) -> Result<(), Failure> {
     let api = ca::client(cx, manager, hosts).await?;
     let session = Session::try_new(&cx.run, api, manager)?;
-    let ports = ports(&cx.run.config.mke);
+    let ports = ports(cx.run.config.expect_mke());
     let what = "Kubernetes to list its nodes";
     cx.wait_until(manager, what, Polling::until(TIMEOUT), || async {
         Ok(poll(&session, ports).await)

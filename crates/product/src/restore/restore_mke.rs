@@ -76,7 +76,7 @@ fn operation(run: &Run, backup: &VerifiedBackup) -> Operation {
         tool: &MKE,
         name: "restore",
         image: run.mke_installer(),
-        version: run.config.mke.version.to_string(),
+        version: run.config.expect_mke().version.to_string(),
         secrets,
         flags,
         deadline: RESTORE_TIMEOUT,
@@ -159,7 +159,7 @@ impl Phase<ClusterDomain> for RestoreMke {
         let managers = managers(hosts);
         let lineage = Catalogue::of(hosts).after_mke_restore(self.0.origin.as_ref());
         // Another manager may have been the leader when the images were listed.
-        let image = InstallerImage::of_mke(&cx.run, cx.run.config.mke.version.as_str());
+        let image = InstallerImage::of_mke(&cx.run, cx.run.config.expect_mke().version.as_str());
         image
             .provide(cx, hosts, step.host, &hosts[step.host].facts)
             .await?;

@@ -40,7 +40,7 @@ pub(super) fn repeated(
 
 /// Requires the configuration to name the release that runs afterwards.
 pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let wanted = hosts.run.config.mke.version.as_str();
+    let wanted = hosts.run.config.expect_mke().version.as_str();
     let (subject, version) = match hosts.run.replaces_mke() {
         true => ("the backup is of", backup.version.as_deref()),
         false => ("the cluster runs", Some(hosts.cluster.mke_version()?)),

@@ -100,7 +100,7 @@ fn mismatch(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
 /// Rejects an engine on which the installer of MSR would fail, after the removal of the replicas.
 fn unfit_engine(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
-    let (msr, mke) = (&run.msr()?.version, &run.config.mke.version);
+    let (msr, mke) = (&run.msr()?.version, &run.config.expect_mke().version);
     let mut replicas = hosts.facts().filter(|(id, _)| run.role(*id) == Role::Msr);
     replicas.find_map(|(id, facts)| {
         let coming = facts.probed.newest_engine.as_deref();

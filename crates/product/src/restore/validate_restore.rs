@@ -64,7 +64,7 @@ pub(crate) fn restores_swarm(hosts: &Hosts) -> bool {
 /// Reports an installed engine that does not fit the release of the backup. A restore neither upgrades
 /// nor downgrades engines, and the vendor's tool would fail only after the removal of MKE.
 fn installed_engine(hosts: &Hosts) -> Option<Finding> {
-    let (mke, inputs) = (&hosts.run.config.mke, &hosts.run.inputs);
+    let (mke, inputs) = (hosts.run.config.expect_mke(), &hosts.run.inputs);
     let wanted = &mke.version;
     let installed = hosts.cluster.mke_version();
     let replaces_other_release = installed.is_some_and(|it| it != wanted.as_str());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use config::{Role, Version};
+use config::{Role, Stack, Version};
 use phase::{Domain, HostId, HostState, Known, States};
 use serde::Serialize;
 
@@ -46,7 +46,7 @@ pub struct Cluster {
     pub mke_install_flags: Option<String>,
     #[serde(skip)]
     pub mke_inputs: MkeInputs,
-    /// Whether any joining host needs images to be pulled.
+    /// Whether any host joins. With MKE, only those count that need images to be pulled.
     pub hosts_to_join: bool,
     /// The MKE images, once the installer has listed them.
     pub images: Vec<String>,
@@ -97,13 +97,15 @@ pub enum Mke {
     Partial,
     /// MKE is installed at the given version.
     Installed(String),
+    /// The configuration has `kind: swarm`.
+    NotWanted,
 }
 
 impl Cluster {
     pub fn mke_version(&self) -> Option<&str> {
         match &self.mke {
             Mke::Installed(version) => Some(version),
-            Mke::Absent | Mke::Unknown | Mke::Partial => None,
+            Mke::Absent | Mke::Unknown | Mke::Partial | Mke::NotWanted => None,
         }
     }
 
@@ -111,7 +113,7 @@ impl Cluster {
     pub fn outdated_mke(&self, run: &Run) -> Option<&str> {
         let installed = self.mke_version()?;
         let version = Version::parse(installed).ok()?;
-        (version < run.config.mke.version).then_some(installed)
+        (version < run.config.mke.as_ref()?.version).then_some(installed)
     }
 
     /// Returns whether `--only` lets the run change a node.
@@ -205,7 +207,7 @@ where
     let joins = |(&id, host): (&HostId, _)| {
         let host: &HostState<D> = host;
         let is_new = run.is_new_in_role(id, &host.facts) && run.may_change(id);
-        is_new && run.needs_pulled_images(id, &host.facts)
+        is_new && (run.needs_pulled_images(id, &host.facts) || !run.has(Stack::Mke))
     };
     let steady_msr = msr_version(run, hosts, |msr, first| msr.version == first.version);
     let has_replica = |id: &HostId| hosts.get(id).is_some_and(|host| host.facts.has_replica());
@@ -243,7 +245,11 @@ where
         swarm_id: swarm_id.or(has_swarm.then_some(Known::AfterApply)),
         join_address: leader.map(|(id, host)| run.swarm_address(*id, &host.facts)),
         nodes,
-        mke: mke_state(managers.iter().map(|(_, host)| &host.facts)),
+        mke: if run.has(Stack::Mke) {
+            mke_state(managers.iter().map(|(_, host)| &host.facts))
+        } else {
+            Mke::NotWanted
+        },
         install_under_way: install.map(|found| found.label(LABEL_VERSION).to_owned()),
         has_upgrade_under_way,
         outdated_msr: msr_version(run, hosts, |msr, _| run.is_msr_outdated(Some(msr))),

@@ -30,7 +30,7 @@ mod sudo;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use config::{Config, Role};
+use config::{Config, Role, Stack};
 use configurer::repository::Installer;
 use phase::{Failure, HostId};
 use rig::Host;
@@ -67,15 +67,14 @@ impl Run {
     pub fn new(config: Config, run_id: String, inputs: RunInputs, clock: Clock) -> Self {
         let hosts = config.hosts.iter().map(|_| OnceCell::new()).collect();
         let names = config.host_names();
-        let url = Some(config.mcr.install_url_windows.clone());
-        let installer = Installer {
-            url: url.filter(|url| url.contains("://")),
-            sha256: config.mcr.installer_sha256.clone(),
+        let installer = config.mcr.channel().map(|channel| Installer {
+            url: Some(channel.install_url_windows.clone()).filter(|url| url.contains("://")),
+            sha256: channel.installer_sha256.clone(),
             ..Installer::default()
-        };
+        });
         Self {
             unread: config.hosts.iter().map(|_| OnceCell::new()).collect(),
-            installer,
+            installer: installer.unwrap_or_default(),
             config,
             run_id,
             inputs,
@@ -88,6 +87,11 @@ impl Run {
 
     pub(crate) fn cache<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         self.caches.get()
+    }
+
+    /// Returns whether the configuration includes this software.
+    pub fn has(&self, needed: Stack) -> bool {
+        self.config.stack().has(needed)
     }
 
     /// Returns the name of a host, unique in the configuration.

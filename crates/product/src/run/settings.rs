@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use config::{DrainPolicy, Engines, Flags, Role, Share, Version};
+use config::{DrainPolicy, Engines, Flags, Role, Share, Stack, Version};
 use configurer::repository::{EngineSource, Installer};
 use phase::{Bound, Failure, HostId};
 use serde_json::Value;
 
 use crate::facts::{EngineState, Facts, MsrOnHost};
 use crate::run::Run;
-use crate::tool::MKE;
 
 /// The port of the swarm's control plane.
 const SWARM_PORT: u16 = 2377;
@@ -22,9 +21,10 @@ pub(crate) const SELINUX: &str = "selinux-enabled";
 impl Run {
     /// Returns the values of `--san`, or the addresses of the managers by default.
     pub fn sans(&self) -> Vec<String> {
-        let given: Vec<String> = self
-            .config
-            .mke
+        let Some(mke) = &self.config.mke else {
+            return Vec::new();
+        };
+        let given: Vec<String> = mke
             .install_flags
             .values("--san")
             .into_iter()
@@ -51,7 +51,9 @@ impl Run {
     }
 
     fn given_install_flags(&self) -> Flags {
-        let mke = &self.config.mke;
+        let Some(mke) = &self.config.mke else {
+            return Flags::default();
+        };
         let mut flags = mke.install_flags.clone();
         if let Some(cloud) = mke
             .cloud
@@ -63,9 +65,9 @@ impl Run {
         flags
     }
 
-    /// Returns the installer image for the configured MKE version.
-    pub fn mke_installer(&self) -> String {
-        MKE.image(&self.config.mke.image_repo, &self.config.mke.version)
+    /// Returns the port of the MKE controller, if the cluster has MKE.
+    pub fn controller_port(&self) -> Option<u16> {
+        self.config.mke.as_ref().map(config::Mke::controller_port)
     }
 
     /// Returns whether launchpad pulls the MKE images on a host.
@@ -74,13 +76,14 @@ impl Run {
     /// a custom repository must already exist under the names that MKE expects. Upgrades always
     /// pull in advance, because MKE would only start pulling after the worker is drained.
     pub fn needs_pulled_images(&self, id: HostId, facts: &Facts) -> bool {
+        let Some(mke) = &self.config.mke else {
+            return false;
+        };
         match self.role(id) {
             Role::Manager => true,
             // Windows images are large, and the kubelet times out waiting for them.
             Role::Worker | Role::Msr => {
-                facts.is_windows()
-                    || self.config.mke.has_custom_repo()
-                    || self.has_other_release(facts)
+                facts.is_windows() || mke.has_custom_repo() || self.has_other_release(facts)
             }
         }
     }
@@ -89,7 +92,8 @@ impl Run {
     pub fn has_other_release(&self, facts: &Facts) -> bool {
         let installed = facts.mke.proxy_version.as_deref();
         let installed = installed.and_then(|version| Version::parse(version).ok());
-        installed.is_some_and(|version| version != self.config.mke.version)
+        let both = installed.zip(self.config.mke.as_ref());
+        both.is_some_and(|(installed, mke)| installed != mke.version)
     }
 
     /// Hashes the flags that only apply during installation.
@@ -116,7 +120,8 @@ impl Run {
             .iter()
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
-        if facts.system.selinux_enforcing {
+        // Other engines get no defaults, which would restart those that launchpad has not installed.
+        if facts.system.selinux_enforcing && self.has(Stack::Mcr) {
             wanted.entry(SELINUX).or_insert(Value::Bool(true));
         }
         // Writing the default into the file of an existing engine would restart it for nothing.
@@ -141,12 +146,13 @@ impl Run {
             .collect()
     }
 
+    /// Returns the source of MCR's packages. Requires a channel.
     pub fn engine_source(&self) -> EngineSource<'_> {
-        let mcr = &self.config.mcr;
+        let channel = self.config.expect_channel();
         EngineSource {
-            url: &mcr.repo_url,
-            channel: &mcr.channel,
-            keys: &mcr.repo_keys,
+            url: &channel.repo_url,
+            channel: &channel.name,
+            keys: &channel.repo_keys,
             installer: &self.installer,
         }
     }
@@ -155,7 +161,7 @@ impl Run {
     pub async fn installer(&self) -> Result<Installer, Failure> {
         let mut installer = self.installer.clone();
         if installer.url.is_none() {
-            let path = &self.config.mcr.install_url_windows;
+            let path = &self.config.expect_channel().install_url_windows;
             let content = tokio::fs::read(path).await.map_err(|error| {
                 Failure::new(format!(
                     "cannot read the installer for Windows hosts, `{path}`"
@@ -253,7 +259,7 @@ impl Run {
     /// Returns the name or address at which the configuration lets MSR reach MKE.
     pub(crate) fn mke_host_for_msr(&self) -> Option<String> {
         self.msr()?;
-        host_of(&self.config.mke_url())
+        host_of(&self.config.mke_url()?)
     }
 
     /// Returns the name in `--dtr-external-url`. Without that flag, MSR's own settings may have any name.

@@ -100,7 +100,9 @@ fn rejected_admin(hosts: &Hosts, plan: &PlanReport, error: &LoginError) -> Failu
     let run = &hosts.run;
     let mut failure = error.explain("cannot log in to MKE");
     let upgrades = plan.steps.iter().any(|step| step.kind == StepKind::Upgrade);
-    let is_optional = run.config.mke.nodes_health_retry == 0 && !msr::health::shares_password(run);
+    let mke = run.config.mke.as_ref();
+    let is_optional =
+        mke.is_none_or(|mke| mke.nodes_health_retry == 0) && !msr::health::shares_password(run);
     if upgrades
         && is_optional
         && let Some(hint) = &mut failure.hint
@@ -112,7 +114,7 @@ fn rejected_admin(hosts: &Hosts, plan: &PlanReport, error: &LoginError) -> Failu
 
 impl Needs {
     fn of(hosts: &Hosts, plan: &PlanReport) -> Self {
-        let mke = &hosts.run.config.mke;
+        let mke = hosts.run.config.mke.as_ref();
         // The current MKE says nothing about the one that replaces it.
         let steps = plan
             .steps
@@ -121,7 +123,7 @@ impl Needs {
         let has = |need| steps.clone().any(|step| step.needs.contains(&need));
         let kubernetes = Kubernetes::is_used(hosts) && has(Need::Kubernetes);
         let operates_msr = has(Need::MsrLogin);
-        let admin = Credentials::of(mke).ok();
+        let admin = mke.and_then(|mke| Credentials::of(mke).ok());
         let is_shared = admin
             .zip(msr::login(&hosts.run))
             .is_some_and(|(admin, own)| {

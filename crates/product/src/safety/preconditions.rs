@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::{Role, Suggest};
+use config::{Role, Stack, Suggest};
 use phase::phases::Severity;
 use phase::{AnyStep, Effect, Finding, Hazard, HostId, Observe, PlanReport, PlannedStep, StepKind};
 
@@ -212,24 +212,40 @@ pub(crate) fn probes(
     let has_mke = start.cluster.mke_version().is_some() && !start.cluster.has_upgrade_under_way;
     // Managers are rebooted while no other step runs.
     let is_worker = |id: HostId| !start.run.is_manager(id) && start[id].facts.engine_runs();
-    vec![
-        Box::new(InspectEngineStorage(
-            of(EngineReturns).map(settings).collect(),
-        )),
-        Box::new(InspectMke(
-            (has_mke && stops(Role::Manager)).then(|| unasked_managers(start)),
-        )),
-        Box::new(InspectEtcd::of(start, plan)),
-        Box::new(InspectMsr {
-            members: stops(Role::Msr),
-            volumes: false,
-        }),
-        Box::new(InspectRoutes(of(NotInUseAsBastion).any(is_worker))),
-        Box::new(match subjects.contains_key(&ManagersAreLost) {
-            true => ProbeLostManagers::of(start),
-            false => ProbeLostManagers::default(),
-        }),
-    ]
+    let all: Vec<(Stack, Box<dyn Observe<ClusterDomain>>)> = vec![
+        (
+            Stack::Swarm,
+            Box::new(InspectEngineStorage(
+                of(EngineReturns).map(settings).collect(),
+            )),
+        ),
+        (
+            Stack::Mke,
+            Box::new(InspectMke(
+                (has_mke && stops(Role::Manager)).then(|| unasked_managers(start)),
+            )),
+        ),
+        (Stack::Mke, Box::new(InspectEtcd::of(start, plan))),
+        (
+            Stack::Mke,
+            Box::new(InspectMsr {
+                members: stops(Role::Msr),
+                volumes: false,
+            }),
+        ),
+        (
+            Stack::Swarm,
+            Box::new(InspectRoutes(of(NotInUseAsBastion).any(is_worker))),
+        ),
+        (
+            Stack::Swarm,
+            Box::new(match subjects.contains_key(&ManagersAreLost) {
+                true => ProbeLostManagers::of(start),
+                false => ProbeLostManagers::default(),
+            }),
+        ),
+    ];
+    start.run.config.stack().select(all)
 }
 
 /// Returns the steps of a plan, each with its host.

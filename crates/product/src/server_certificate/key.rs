@@ -18,7 +18,11 @@ pub struct WrongKey {
 
 pub fn wrong_keys(config: &Config) -> Vec<WrongKey> {
     let msr = config.msr.as_ref().map(|msr| ("msr", &msr.certificates));
-    let blocks = std::iter::once(("mke", &config.mke.certificate_parts)).chain(msr);
+    let mke = config
+        .mke
+        .as_ref()
+        .map(|mke| ("mke", &mke.certificate_parts));
+    let blocks = mke.into_iter().chain(msr);
     let wrong = |(block, parts): (&str, &CertificateParts)| {
         let text = |part: &CertificatePart| Some(part.data.as_ref()?.expose_secret().to_owned());
         let (part, why) = problem(&text(&parts.cert)?, &text(&parts.key)?)?;

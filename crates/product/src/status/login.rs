@@ -28,7 +28,7 @@ pub(super) enum Login {
 
 /// Returns the image of the installer for the release that a manager runs.
 pub(super) fn installer_image(run: &Run, facts: &Facts) -> String {
-    let (mke, version) = (&run.config.mke, facts.mke.proxy_version.as_deref());
+    let (mke, version) = (run.config.expect_mke(), facts.mke.proxy_version.as_deref());
     MKE.image(&mke.image_repo, version.unwrap_or(mke.version.as_str()))
 }
 
@@ -37,7 +37,7 @@ pub(super) async fn client(
     run: &Arc<Run>,
     (id, facts): (HostId, &Facts),
 ) -> Result<Result<Api, Failure>, Failure> {
-    let (host, mke) = (run.host(id)?, &run.config.mke);
+    let (host, mke) = (run.host(id)?, run.config.expect_mke());
     let image = installer_image(run, facts);
     let selinux = facts.system.selinux_enforcing;
     let mut trusted = match installer::print_ca(host, &image, selinux).await? {

@@ -50,7 +50,7 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         Mke::Absent | Mke::Unknown if problems.is_healthy() => {
             problems.push(CheckId::MkeState.error(None, "the state of MKE is unknown", &plan));
         }
-        Mke::Absent | Mke::Unknown => {}
+        Mke::Absent | Mke::Unknown | Mke::NotWanted => {}
     }
     for (id, facts) in hosts.facts().filter(|(_, facts)| facts.engine_runs()) {
         if run.role(id) == Role::Msr || facts.has_replica() {
@@ -92,7 +92,7 @@ pub(super) fn check_login(survey: &Survey, problems: &mut Problems<'_>) {
             .facts()
             .any(|(_, facts)| facts.msr_problem == Some(MsrProblem::Login)) => {}
         None => {
-            let hint = match Credentials::of(&run.config.mke) {
+            let hint = match Credentials::of(run.config.expect_mke()) {
                 Err(_) => "set `spec.mke.adminUsername` and `spec.mke.adminPassword`".to_owned(),
                 Ok(_) => {
                     let command = &[

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Stack;
 use config::Suggest;
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
@@ -126,7 +127,9 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     }
     record_unread(&run, &*asking.routes.lock().await, failures);
     let mut hosts = Hosts::new(Arc::clone(&run), facts);
-    if let Some(leader) = hosts.cluster.leader.filter(|id| hosts.get(*id).is_some()) {
+    if run.has(Stack::Mke)
+        && let Some(leader) = hosts.cluster.leader.filter(|id| hosts.get(*id).is_some())
+    {
         let nodes = unasked_managers(&hosts);
         let asked = ask_others(&run, leader, &nodes, &mut hosts[leader].facts);
         if timeout_at(asking.deadline + second, asked).await.is_err() {
@@ -217,7 +220,12 @@ impl Asking<'_> {
             Ok(facts)
         });
         if run.is_manager(id) {
-            let certificate = self.certificate(host, run.config.mke.controller_port());
+            let Some(port) = run.controller_port() else {
+                let facts = gathering.await?;
+                self.list_services(host, &facts).await;
+                return Ok((facts, None));
+            };
+            let certificate = self.certificate(host, port);
             let (facts, certificate) = tokio::join!(gathering, certificate);
             let mut facts = facts?;
             let (etcd, ..) = tokio::join!(
@@ -271,7 +279,8 @@ impl Asking<'_> {
 
     /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.
     async fn test_login(&self, id: HostId, facts: &Facts) {
-        let credentials = Credentials::of(&self.run.config.mke).ok();
+        let mke = self.run.config.mke.as_ref();
+        let credentials = mke.and_then(|mke| Credentials::of(mke).ok());
         let Some(credentials) = credentials.filter(|_| facts.mke_health().is_healthy()) else {
             return;
         };

@@ -33,7 +33,7 @@ pub(super) fn check(
         (
             "mke",
             |facts| facts.mke.proxy_version.as_deref(),
-            Some(&run.config.mke.version),
+            run.config.mke.as_ref().map(|mke| &mke.version),
         ),
         (
             "msr",
@@ -81,11 +81,15 @@ pub(super) fn check(
 /// Warns about engines that patching has taken past the channel.
 fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
     let mcr = &hosts.run.config.mcr;
-    let engines = hosts.facts().filter(|_| !mcr.keeps_engine);
-    let engines = engines.filter_map(|(id, facts)| Some((id, facts.engine_version()?)));
+    let Some(channel) = mcr.channel().filter(|channel| !channel.keeps_engine) else {
+        return;
+    };
+    let engines = hosts
+        .facts()
+        .filter_map(|(id, facts)| Some((id, facts.engine_version()?)));
     for (id, version) in engines {
         if mcr.compare(version) == Some(Ordering::Greater) {
-            let message = format!("MCR {version} is newer than the channel `{}`", mcr.channel);
+            let message = format!("MCR {version} is newer than the channel `{}`", channel.name);
             let hint = "set `spec.mcr.channel` to the channel that it came from";
             problems.push(CheckId::EngineDowngrade.warning(id, &message, hint));
         }

@@ -74,7 +74,11 @@ pub async fn gate_with_delay(
 /// Returns the controller port, if MKE is installed.
 fn mke_port(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Option<u16> {
     let is_installed = matches!(hosts.cluster.mke, Mke::Installed(_));
-    is_installed.then(|| cx.run.config.mke.controller_port())
+    if is_installed {
+        cx.run.controller_port()
+    } else {
+        None
+    }
 }
 
 /// Runs an operation that interrupts MKE, reporting each manager's health while it runs.
@@ -83,7 +87,7 @@ pub(crate) async fn observed<T>(
     managers: &[HostId],
     work: impl Future<Output = T>,
 ) -> T {
-    let port = Some(cx.run.config.mke.controller_port());
+    let port = cx.run.controller_port();
     let managers: Vec<_> = managers.iter().map(|id| (*id, port)).collect();
     let reports = HealthReports::default();
     let polling = Polling {
@@ -219,7 +223,7 @@ fn probe(mke_port: Option<u16>) -> Command {
 
 /// Probes the MKE at `address` from the manager `id`.
 pub(crate) async fn probe_other(run: &Run, id: HostId, address: &str) -> Result<String, Failure> {
-    let command = probe(Some(run.config.mke.controller_port()));
+    let command = probe(run.controller_port());
     let command = match address.contains(':') {
         true => command.arg(format!("[{}]", address.trim_matches(['[', ']']))),
         false => command.arg(address),

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use config::{Agreement, Flags, Role, Suggest};
+use config::{Agreement, Flags, Role, Stack, Suggest};
 use phase::{Context, Finding, HostId, Known};
 use rig::hash::sha256;
 use secrecy::{ExposeSecret as _, SecretString};
@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::check_id::CheckId;
 use crate::facts::{MkeInputs, Node};
+use crate::run::cluster::Mke;
 use crate::run::{ClusterDomain, Hosts, Job, Run};
 use crate::swarm::markers;
 
@@ -32,6 +33,7 @@ pub(crate) struct Setting {
     keys: &'static str,
     /// The role of the nodes that have the label.
     role: Role,
+    needs: Stack,
     /// Returns the value, without passwords and without differences of format.
     value: fn(&Run) -> Vec<String>,
     /// How to change the setting in a running cluster.
@@ -54,7 +56,8 @@ pub(crate) const MKE_LICENSE: Setting = Setting {
     label: "com.mirantis.launchpad.installed.mke-license",
     keys: "the license in `spec.mke.licenseFilePath`",
     role: Role::Manager,
-    value: |run| lines(run.config.mke.license.as_ref()),
+    needs: Stack::Mke,
+    value: |run| lines(run.config.mke.as_ref().and_then(|mke| mke.license.as_ref())),
     procedure: UPLOAD_LICENSE,
     in_mke: Some(|inputs| inputs.license),
     comparison: None,
@@ -64,7 +67,15 @@ pub(crate) const MKE_CONFIG: Setting = Setting {
     label: "com.mirantis.launchpad.installed.mke-config",
     keys: "`spec.mke.configData` or `configFile`",
     role: Role::Manager,
-    value: |run| lines(run.config.mke.config_data.as_ref()),
+    needs: Stack::Mke,
+    value: |run| {
+        lines(
+            run.config
+                .mke
+                .as_ref()
+                .and_then(|mke| mke.config_data.as_ref()),
+        )
+    },
     procedure: "make the change in the MKE web interface, under Admin Settings",
     in_mke: Some(|inputs| inputs.settings),
     comparison: Some(Suggest::CheckSettings),
@@ -75,6 +86,7 @@ const SETTINGS: [Setting; 6] = [
         label: MKE_FLAGS,
         keys: "`spec.mke.installFlags` (apart from `--san`) or `spec.mke.cloud.provider`",
         role: Role::Manager,
+        needs: Stack::Mke,
         value: |run| vec![run.install_flags_digest()],
         in_mke: None,
         comparison: None,
@@ -87,6 +99,7 @@ const SETTINGS: [Setting; 6] = [
         label: "com.mirantis.launchpad.installed.swarm-flags",
         keys: "`spec.mcr.swarmInstallFlags`",
         role: Role::Manager,
+        needs: Stack::Swarm,
         value: |run| sorted(&run.config.mcr.swarm_install_flags),
         in_mke: None,
         comparison: None,
@@ -97,6 +110,7 @@ const SETTINGS: [Setting; 6] = [
         label: "com.mirantis.launchpad.installed.swarm-commands",
         keys: "`spec.mcr.swarmUpdateCommands`",
         role: Role::Manager,
+        needs: Stack::Swarm,
         value: |run| run.config.mcr.swarm_update_commands.clone(),
         in_mke: None,
         comparison: None,
@@ -106,6 +120,7 @@ const SETTINGS: [Setting; 6] = [
         label: MSR_FLAGS,
         keys: "`spec.msr.installFlags`",
         role: Role::Msr,
+        needs: Stack::Mke,
         value: |run| {
             let flags = run.config.msr.as_ref().map(|msr| &msr.install_flags);
             flags.map_or_else(Vec::new, |flags| sorted(&flags.without(&MSR_OTHER_FLAGS)))
@@ -211,7 +226,9 @@ impl Setting {
 
     /// Returns the name or id of a node that has or gets the label, if the product is installed.
     fn node<'h>(&self, hosts: &'h Hosts) -> Option<&'h str> {
-        hosts.cluster.mke_version()?;
+        if !matches!(hosts.cluster.mke, Mke::Installed(_) | Mke::NotWanted) {
+            return None;
+        }
         let is_up = |node: &&str| {
             hosts
                 .cluster
@@ -240,13 +257,15 @@ pub(crate) fn records(hosts: &Hosts, id: HostId) -> BTreeMap<&'static str, Strin
     let own = hosts[id].facts.node_id();
     let record = |setting: &Setting| Some((setting.label, setting.installed(hosts, own)?));
     let settings = SETTINGS.iter();
-    let settings = settings.filter(|setting| setting.role == hosts.run.role(id));
+    let settings = settings
+        .filter(|setting| setting.role == hosts.run.role(id) && hosts.run.has(setting.needs));
     settings.filter_map(record).collect()
 }
 
 /// Returns whether the node of a manager has the records.
 pub(crate) fn are_recorded(node: &Node) -> bool {
-    node.labels.contains_key(MKE_FLAGS)
+    let mut settings = SETTINGS.iter();
+    settings.any(|setting| node.labels.contains_key(setting.label))
 }
 
 /// Returns the labels of a node that an administrator has set to [`ACCEPT`].

@@ -33,7 +33,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     }
     // Without these flags, MSR has got the manager that was the first one at its install.
     let is_unknown = !hosts.cluster.is_marked(LABEL)
-        && !run.config.mke.install_flags.has("--san")
+        && !run.config.expect_mke().install_flags.has("--san")
         && run
             .msr()
             .is_some_and(|msr| !msr.install_flags.has("--ucp-url"));

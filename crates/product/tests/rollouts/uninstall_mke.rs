@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use config::Stack;
 use fleet::HostId;
 use phase::{Ending, Manager};
+use product::commands::reset::reset;
 use product::run::ClusterDomain;
 
 use crate::{Cluster, WORKERS};
@@ -37,7 +39,7 @@ async fn removes_mke_and_kubernetes_containers_even_if_the_uninstaller_fails() {
         .set_bootstrapper_faults(BTreeMap::from([fails]));
 
     let (report, _) = cluster
-        .run(product::commands::reset::reset, only_uninstall)
+        .run(|connecting| reset(Stack::Mke, connecting), only_uninstall)
         .await;
 
     assert_eq!(report.ending, Ending::Done, "{:?}", report.failures);
@@ -61,7 +63,7 @@ async fn passes_unmanaged_cni_to_the_uninstaller() {
 
         let (told, (report, _)) = tokio::join!(
             cluster.fleet.run_script(HostId(0), is_told),
-            cluster.run(product::commands::reset::reset, only_uninstall),
+            cluster.run(|connecting| reset(Stack::Mke, connecting), only_uninstall),
         );
 
         assert_eq!(report.ending, Ending::Done, "{:?}", report.failures);

@@ -178,15 +178,25 @@ impl Recording {
             (
                 "apply",
                 Job::Apply(ApplyJob::default()),
-                apply(connecting(), None),
+                apply(config::Stack::Mke, connecting(), None),
             ),
-            ("roll", Job::Roll(reboot), roll(connecting())),
+            (
+                "roll",
+                Job::Roll(reboot),
+                roll(config::Stack::Mke, connecting()),
+            ),
             (
                 "restore",
                 Job::Restore(of_mke),
-                restore(connecting(), self.verified_backup(), None, of_mke),
+                restore(
+                    config::Stack::Mke,
+                    connecting(),
+                    self.verified_backup(),
+                    None,
+                    of_mke,
+                ),
             ),
-            ("reset", Job::Plain, reset(connecting())),
+            ("reset", Job::Plain, reset(config::Stack::Mke, connecting())),
         ];
         let runs = commands
             .into_iter()

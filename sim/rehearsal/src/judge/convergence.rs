@@ -66,6 +66,7 @@ impl NextPlan {
     async fn plan(self, fleet: &Fleet) -> Result<Vec<PlannedStep>, String> {
         let (run, emitter) = (self.0, Emitter::new(Vec::new()));
         let manager = product::commands::apply::apply(
+            run.config.stack(),
             Connecting {
                 dry_run: true,
                 ..Connecting::new(Arc::new(hosts::connector(fleet)), emitter.clone())

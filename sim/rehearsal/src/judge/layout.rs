@@ -48,7 +48,7 @@ impl Layout {
             workers,
             selected,
             window: window.max(1),
-            mke_port: run.config.mke.controller_port(),
+            mke_port: run.controller_port().unwrap_or(443),
             began: fleet.elapsed(),
         }
     }

@@ -47,10 +47,10 @@ pub(crate) async fn run(
 ) -> Result<u8, CliError> {
     let mut config = configuration::load(world, &arguments.cluster, Reads::Settings).await?;
     credentials(&config)?;
-    let configured = config.mke.settings().map_err(|error| {
+    let configured = config.expect_mke().settings().map_err(|error| {
         CliError::Usage(format!(
             "cannot compare `{}`: {error} [{}]",
-            config.mke.settings_key(),
+            config.expect_mke().settings_key(),
             Code::NotToml
         ))
     })?;
@@ -113,7 +113,7 @@ pub(crate) async fn run(
                 ),
                 &format!(
                     "keep the network of the install in `{}`",
-                    config.mke.settings_key()
+                    config.expect_mke().settings_key()
                 ),
             );
         }

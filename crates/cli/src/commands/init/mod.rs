@@ -232,7 +232,7 @@ fn exports(world: &World, loaded: &Loaded, variables: &[Variable]) -> Option<Str
         ));
     }
     let set = config::LocalShell::OWN.set(PASSWORD_VARIABLE);
-    (loaded.config.mke.admin_password.is_some() && !has_password(world))
+    (loaded.config.mke.as_ref()?.admin_password.is_some() && !has_password(world))
         .then(|| format!("run `{set}` with the password of your choice"))
 }
 

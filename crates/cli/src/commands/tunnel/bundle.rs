@@ -165,7 +165,7 @@ impl<'a> Source<'a> {
         managers: &Managers,
     ) -> Result<Verdict, CliError> {
         let verdict = tokio::select! {
-            verdict = bundle.test(managers, Ports::of(&self.config.mke)) => verdict,
+            verdict = bundle.test(managers, Ports::of(self.config.expect_mke())) => verdict,
             Some(signal) = next_signal(&mut world.signals) => return Err(CliError::Interrupted(signal)),
         };
         verdict.map_err(|failures| {

@@ -59,7 +59,7 @@ pub(crate) async fn run(world: &mut World, arguments: &TunnelArguments) -> Resul
     let mut config = configuration::load(world, cluster, Reads::Login).await?;
     config.hosts.retain(|host| host.role == Role::Manager);
     let source = Source::new(world, (common, cluster), &config)?;
-    let ports = Ports::of(&config.mke);
+    let ports = Ports::of(config.expect_mke());
     let listeners = Listeners::bind(ports, arguments.mke_port, arguments.kube_port).await?;
 
     let (writer, chosen) = (Writer::new(world), selection::all(&config));

@@ -215,7 +215,7 @@ impl Worker {
         let discovery = Discovery {
             mark: "PART",
             sudo: product::facts::Sudo::Detect,
-            controller_port: 443,
+            controller_port: Some(443),
             replica_port: 443,
             data_root: "/var/lib/docker",
         };

@@ -191,6 +191,7 @@ codes! {
     0115 Error UnlikelyMode "an unquoted `perm` gives others more rights than the owner"
     0116 Warning ExecutableSource "an executable `src` has no `perm`"
     0117 Warning NotToml "the MKE settings are not valid TOML"
+    0118 Error NotForKind "the setting does not apply to this kind of cluster"
 }
 
 /// Maximum numeric distance between an unknown code and a suggested code.

@@ -39,7 +39,7 @@ pub(crate) async fn cluster_ca(
         .0
         .get_or_try_init(|| dump_ca(cx, leader, hosts))
         .await?;
-    let own = cx.run.config.mke.certificates.as_ref();
+    let own = cx.run.config.expect_mke().certificates.as_ref();
     Ok(match own {
         Some(own) => format!("{ca}\n{}", own.ca.expose_secret()),
         None => ca.clone(),
@@ -93,8 +93,13 @@ pub(crate) async fn client_with(
     let cached = Arc::clone(all.0.lock().await.entry(manager).or_default());
     let read = || async { read_installed(run, manager, facts).await.ok_or(()) };
     let installed = cached.get_or_try_init(read).await.ok().cloned();
-    Api::try_new(ca, names, installed, run.config.mke.controller_port())
-        .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
+    Api::try_new(
+        ca,
+        names,
+        installed,
+        run.config.expect_mke().controller_port(),
+    )
+    .map_err(|error| Failure::new("cannot talk to MKE").caused_by(&error))
 }
 
 /// Reads the server certificate from the manager's disk. Without it, the names are verified.
@@ -240,7 +245,7 @@ async fn dump_ca(
     if let Ok(ca) = read_stored(cx.run.host(leader)?, &facts).await {
         return Ok(ca);
     }
-    let image = InstallerImage::of_mke(&cx.run, cx.run.config.mke.version.as_str());
+    let image = InstallerImage::of_mke(&cx.run, cx.run.config.expect_mke().version.as_str());
     image.provide(cx, hosts, leader, &facts).await?;
     let ca = ask(cx, leader, hosts, &image.name).await?;
     ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))

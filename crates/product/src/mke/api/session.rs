@@ -130,7 +130,7 @@ impl Session {
             let _ = log_out(&self.api, &self.manager, token).await;
             *current = None;
         }
-        let credentials = Credentials::of(&self.run.config.mke)?;
+        let credentials = Credentials::of(self.run.config.expect_mke())?;
         let token = log_in(&self.api, &self.manager, credentials, REQUEST_TIMEOUT).await?;
         *current = Some(Login {
             token: token.clone(),

@@ -88,13 +88,16 @@ fn unknown(nodes: &[&str], reason: &str) -> String {
 
 /// Returns the running containers of all nodes.
 async fn read(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<Vec<Listed>, Failure> {
+    let Some(port) = cx.run.controller_port() else {
+        return Err(Failure::new("the configuration has no connection to it"));
+    };
     let manager = responding_manager(hosts).ok_or_else(|| Failure::new("MKE does not answer"))?;
     if !ca::load_without_pull(cx, manager, hosts).await? {
         return Err(Failure::new("the CA of MKE cannot be read"));
     }
     let session = Session::try_new(&cx.run, ca::client(cx, manager, hosts).await?, manager)?;
     let answer = session
-        .read(cx.run.config.mke.controller_port(), "/containers/json")
+        .read(port, "/containers/json")
         .await
         .map_err(|error| error.failure())?;
     if answer.status != StatusCode::OK {

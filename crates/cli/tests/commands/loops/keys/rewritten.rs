@@ -181,30 +181,31 @@ fn meaning(config: &Config) -> Vec<String> {
     let mut values = Vec::new();
     let mut add = |value: &dyn std::fmt::Debug| values.push(format!("{value:?}"));
     add(&(config, config.is_simulated()));
-    add(&(&mcr.repo_url, &mcr.repo_keys, &mcr.swarm_update_commands));
-    add(&(&mcr.install_url_windows, &mcr.installer_sha256));
-    let mut secrets = vec![
-        &mcr.license,
-        &mke.license,
-        &mke.admin_password,
-        &mke.config_data,
-    ];
-    secrets.extend(mke.cloud.iter().map(|cloud| &cloud.config_data));
+    add(&mcr.swarm_update_commands);
+    let mut secrets = Vec::new();
+    if let Some(channel) = mcr.channel() {
+        add(&(&channel.repo_url, &channel.repo_keys));
+        add(&(&channel.install_url_windows, &channel.installer_sha256));
+        secrets.push(&channel.license);
+    }
+    if let Some(mke) = mke {
+        secrets.extend([&mke.license, &mke.admin_password, &mke.config_data]);
+        secrets.extend(mke.cloud.iter().map(|cloud| &cloud.config_data));
+    }
     for parts in msr
         .iter()
         .map(|msr| &msr.certificates)
-        .chain([&mke.certificate_parts])
+        .chain(mke.iter().map(|mke| &mke.certificate_parts))
     {
         secrets.extend([&parts.ca.data, &parts.cert.data, &parts.key.data]);
     }
     let of_msr = msr
         .iter()
         .flat_map(|msr| [&msr.install_flags, &msr.upgrade_flags]);
-    for flags in of_msr.chain([
-        &mcr.swarm_install_flags,
-        &mke.install_flags,
-        &mke.upgrade_flags,
-    ]) {
+    let of_mke = mke
+        .iter()
+        .flat_map(|mke| [&mke.install_flags, &mke.upgrade_flags]);
+    for flags in of_msr.chain(of_mke).chain([&mcr.swarm_install_flags]) {
         add(&flags.shell_words());
     }
     for host in &config.hosts {
@@ -218,7 +219,7 @@ fn meaning(config: &Config) -> Vec<String> {
         add(&(
             host.sudodocker,
             host.sudooverride,
-            host.mcrupgradeskip || mcr.keeps_engine,
+            host.mcrupgradeskip || mcr.keeps_engines(),
         ));
         for hooks in [
             &host.hooks.apply,

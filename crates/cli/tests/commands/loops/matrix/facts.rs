@@ -105,7 +105,7 @@ async fn record(scene: &Scene<'_>) -> (Recording, Status) {
     let discovery = Discovery {
         mark: MARK,
         sudo: Sudo::Detect,
-        controller_port: 443,
+        controller_port: Some(443),
         replica_port: 443,
         data_root: configurer::paths::LINUX.data_root,
     };

@@ -1,0 +1,44 @@
+//! The vendor's software that a configuration asks for.
+
+use crate::text::node::{self, Node};
+
+/// The `kind` of a cluster without MKE.
+pub(crate) const SWARM_KIND: &str = "swarm";
+
+/// The software that launchpad manages on a cluster. Each level includes the previous ones.
+///
+/// Keys, phases, checks and ports name the lowest level that they need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stack {
+    /// A swarm on any engine. launchpad installs missing engines, but never upgrades or removes one.
+    Swarm,
+    /// A swarm on MCR from `spec.mcr.channel`.
+    Mcr,
+    /// MKE, and MSR if it is configured.
+    Mke,
+}
+
+impl Stack {
+    /// Reads the level from a document, before it is decoded.
+    pub(crate) fn of(root: &Node) -> Self {
+        let kind = node::value(root, "kind").and_then(Node::scalar);
+        if kind.is_none_or(|kind| kind.text != SWARM_KIND) {
+            return Self::Mke;
+        }
+        match node::value(root, "spec.mcr.channel") {
+            Some(channel) if !channel.is_null() => Self::Mcr,
+            Some(_) | None => Self::Swarm,
+        }
+    }
+
+    /// Returns whether this level includes `needed`.
+    pub fn has(self, needed: Self) -> bool {
+        self >= needed
+    }
+
+    /// Keeps the entries whose level this one includes.
+    pub fn select<T>(self, entries: impl IntoIterator<Item = (Self, T)>) -> Vec<T> {
+        let included = entries.into_iter().filter(|(needed, _)| self.has(*needed));
+        included.map(|(_, entry)| entry).collect()
+    }
+}
