@@ -20,6 +20,10 @@ pub struct Row {
     pub manager: Manager,
     /// The distribution's directory in the package repository.
     pub directory: &'static str,
+    /// Whether MCR has packages for the distribution.
+    pub has_mcr: bool,
+    /// The packages of the distribution's own engine, each with the first major release that has it.
+    pub(crate) own_engine: &'static [(u32, &'static str)],
     /// Additional packages that the engine, MKE or launchpad requires.
     pub prerequisites: &'static [Prerequisite],
     /// Recent releases that are available in only a few channels.
@@ -170,6 +174,8 @@ const fn el(id: &'static str, name: &'static str, directory: &'static str) -> Ro
         releases: &["8", "9"],
         manager: Manager::Dnf,
         directory,
+        has_mcr: true,
+        own_engine: &[],
         prerequisites: EL,
         new_releases: EL_NEW_RELEASES,
         before_install: &[],
@@ -178,6 +184,9 @@ const fn el(id: &'static str, name: &'static str, directory: &'static str) -> Ro
         registration: None,
     }
 }
+
+/// The engine package of Debian and Ubuntu. Purging it deletes all volumes.
+pub const OWN_ENGINE: &str = "docker.io";
 
 /// The supported distributions.
 pub const ROWS: &[Row] = &[
@@ -188,6 +197,8 @@ pub const ROWS: &[Row] = &[
         releases: &["16.04", "18.04", "20.04", "22.04", "24.04", "26.04"],
         manager: Manager::Apt,
         directory: "ubuntu",
+        has_mcr: true,
+        own_engine: &[(0, OWN_ENGINE)],
         prerequisites: APT,
         new_releases: &[NewRelease {
             release: "26.04",
@@ -199,6 +210,28 @@ pub const ROWS: &[Row] = &[
         before_install: &[],
         conflicts: &[],
         last_with_short_lines: 20,
+        registration: None,
+    },
+    Row {
+        id: "debian",
+        name: "Debian",
+        releases: &["12", "13"],
+        manager: Manager::Apt,
+        directory: "debian",
+        has_mcr: false,
+        // The engine only recommends the others, and some images turn recommendations off. Without
+        // `apparmor`, no container starts on Debian's kernel.
+        own_engine: &[
+            (0, OWN_ENGINE),
+            (13, "docker-cli"),
+            (0, "apparmor"),
+            (0, "ca-certificates"),
+        ],
+        prerequisites: APT,
+        new_releases: &[],
+        before_install: &[],
+        conflicts: &[],
+        last_with_short_lines: 10,
         registration: None,
     },
     Row {
@@ -217,6 +250,8 @@ pub const ROWS: &[Row] = &[
         releases: &["12", "15"],
         manager: Manager::Zypper,
         directory: "sles",
+        has_mcr: true,
+        own_engine: &[],
         prerequisites: SLES,
         new_releases: &[NewRelease {
             release: "16",
@@ -250,6 +285,15 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Returns the packages of the distribution's own engine. Empty if launchpad knows none.
+    pub(crate) fn own_engine(&self) -> Vec<&'static str> {
+        // Development releases have no number, and are newer than all others.
+        let release = self.release.parse().unwrap_or(u32::MAX);
+        let packages = self.row.own_engine.iter();
+        let present = packages.filter(|(since, _)| *since <= release);
+        present.map(|(_, package)| *package).collect()
+    }
+
     /// Returns an id shared by all hosts that can install the same packages (`ubuntu-jammy-amd64`).
     pub fn system(&self) -> String {
         let release = match self.row.manager {
@@ -288,13 +332,17 @@ pub enum Unsupported {
 
 impl Unsupported {
     pub fn hint(&self) -> String {
-        let names: Vec<&str> = ROWS.iter().map(|row| row.name).collect();
         match self {
             Self::System { .. } | Self::NoCodename => {
-                let names = names.join(", ");
+                let names = |has_mcr| {
+                    let rows = ROWS.iter().filter(move |row| row.has_mcr == has_mcr);
+                    Vec::from_iter(rows.map(|row| row.name)).join(", ")
+                };
                 format!(
-                    "use a host with one of these systems: {names}; workers can also run Windows \
-                     Server"
+                    "use a host with one of these systems: {}. `kind: swarm` without a channel also \
+                     supports {}; with the other kinds, workers can also run Windows Server",
+                    names(true),
+                    names(false)
                 )
             }
             Self::Windows { .. } => "use Windows Server 2019, 2022 or 2025".to_owned(),
@@ -393,6 +441,31 @@ mod tests {
                 let selection = select(&text, architecture).unwrap();
                 assert_eq!((selection.row.id, selection.warning), (id, None));
             }
+        }
+    }
+
+    #[test]
+    fn the_own_engine_includes_what_it_needs() {
+        for (id, version, packages) in [
+            ("debian", "12", "docker.io apparmor ca-certificates"),
+            (
+                "debian",
+                "13",
+                "docker.io docker-cli apparmor ca-certificates",
+            ),
+            (
+                "debian",
+                "",
+                "docker.io docker-cli apparmor ca-certificates",
+            ),
+            ("ubuntu", "24.04", "docker.io"),
+            ("rocky", "9.4", ""),
+        ] {
+            let text = release(id, version, "VERSION_CODENAME=x");
+
+            let found = select(&text, "x86_64").unwrap().own_engine();
+
+            assert_eq!(found.join(" "), packages, "{id} {version}");
         }
     }
 

@@ -95,6 +95,12 @@ impl PackageOps for Linux {
         refresh_and_run(manager, "", install_script(manager), packages)
     }
 
+    fn install_engine_packages(&self, packages: &[&str]) -> Vec<Action> {
+        let manager = self.selection.row.manager;
+        let install = with_engine_log(&install_script(manager));
+        self.with_start(refresh_and_run(manager, "", install, packages))
+    }
+
     fn repository(&self, source: &EngineSource<'_>) -> Repository {
         repository::repository(&self.selection, source.url, source.channel).signed_by(source.keys)
     }
@@ -158,10 +164,12 @@ pub(super) fn record_install(
 }
 
 pub(super) fn install_engine_script(manager: Manager) -> String {
-    format!(
-        "({}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n",
-        replace_script(manager)
-    )
+    with_engine_log(&replace_script(manager))
+}
+
+/// Packages start their engine, so an install also fails if the engine rejects its settings.
+fn with_engine_log(install: &str) -> String {
+    format!("({install}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n")
 }
 
 /// Returns the part of a URL by which apt's errors name the index of `repository`.

@@ -56,6 +56,8 @@ impl SystemOps for Linux {
             warning: self.selection.warning.clone(),
             channel_hint: self.selection.channel_hint,
             registration: self.selection.row.registration,
+            has_mcr: self.selection.row.has_mcr,
+            own_engine: self.selection.own_engine(),
             has_btrfs: self.selection.row.manager == rig::packages::Manager::Zypper,
         }
     }

@@ -25,6 +25,11 @@ pub trait PackageOps {
     /// Installs packages from the repositories that are configured on the host.
     fn install_packages(&self, packages: &[&str]) -> Vec<Action>;
 
+    /// Like [`Self::install_packages`] for the packages of an engine, which it also starts.
+    ///
+    /// They are not recorded as launchpad's own, because no command may remove them.
+    fn install_engine_packages(&self, packages: &[&str]) -> Vec<Action>;
+
     /// Returns the engine's package repository for this host.
     fn repository(&self, source: &EngineSource<'_>) -> Repository;
 

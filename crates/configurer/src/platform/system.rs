@@ -59,6 +59,10 @@ pub struct Support {
     pub channel_hint: Option<&'static str>,
     /// Instructions for registering the host, if the repositories require registration.
     pub registration: Option<&'static str>,
+    /// Whether the vendor has packages of MCR for this system.
+    pub has_mcr: bool,
+    /// The packages of the distribution's own engine. Empty if launchpad knows none.
+    pub own_engine: Vec<&'static str>,
     /// Whether MCR 23.0 and later have the storage driver `btrfs` for this system.
     pub has_btrfs: bool,
 }

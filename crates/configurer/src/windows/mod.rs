@@ -135,6 +135,7 @@ impl Platform for Windows {}
 impl SystemOps for Windows {
     fn support(&self) -> Support {
         Support {
+            has_mcr: true,
             // The vendor's packages are the same for all Windows releases.
             system: "windows-x86_64".to_owned(),
             machine: format!("Windows Server {}", self.release),

@@ -40,6 +40,10 @@ impl PackageOps for Windows {
         Vec::new()
     }
 
+    fn install_engine_packages(&self, packages: &[&str]) -> Vec<Action> {
+        self.install_packages(packages)
+    }
+
     fn repository(&self, source: &EngineSource<'_>) -> Repository {
         let channel = source.channel;
         let url = source.url.trim_end_matches('/');
