@@ -51,7 +51,7 @@ checks! {
     ClockSkew "clock-skew" Skippable Changes "the clocks of the hosts differ by more than 5 s"
     Memory "memory" Required Run "the host has less memory than MKE needs"
     DiskSpace "disk-space" Skippable Run "the host has too little free disk space"
-    PortInUse "port-in-use" Skippable Run "another program listens on a port of MKE or MSR"
+    PortInUse "port-in-use" Skippable Run "another program listens on a port of the swarm, MKE or MSR"
     ClosedPort "closed-port" Skippable Run "hosts cannot reach each other on a port of the swarm or MKE"
     Firewall "firewall" Required Run "a firewall runs on the host"
     PodInterfaces "pod-interfaces" Required Run "NetworkManager manages the interfaces of pods"
@@ -79,11 +79,12 @@ checks! {
 
     // Engines.
     EngineDown "engine-down" Required Run "an engine is missing, stopped or hanging"
-    EngineLeftovers "engine-leftovers" Skippable Run "`reset` would leave MKE and MSR on an engine that does not respond"
-    ForeignEngine "foreign-engine" Skippable HostChanges "the engine is not MCR"
+    EngineLeftovers "engine-leftovers" Skippable Run "`reset` would leave the swarm state, MKE and MSR on an engine that does not respond"
+    ForeignEngine "foreign-engine" Skippable HostChanges "the engine is not MCR, or without a channel, not a system service of Docker"
+    EnginePackages "engine-packages" Required Run "without a channel, a host needs an engine or its client, and it is unclear from which packages"
     EngineVariant "engine-variant" Skippable Run "only one of the engine and the channel is FIPS"
     EngineDowngrade "engine-downgrade" Skippable Run "the engine is newer than the channel"
-    EngineOutdated "engine-outdated" Required Run "an engine stays older than the channel"
+    EngineOutdated "engine-outdated" Required Run "an engine stays older than the channel, or runs another version than is installed"
     EngineVersion "engine-version" Skippable Run "after an upgrade, the engine does not report the version of the channel"
     EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
@@ -99,6 +100,8 @@ checks! {
     // Swarm.
     OtherSwarm "other-swarm" Required Run "a host belongs to another swarm"
     ClusterName "cluster-name" Required Run "the cluster has recorded another name"
+    ClusterKind "cluster-kind" Skippable Run "the cluster has recorded `kind: swarm`, and the configuration has MKE"
+    MkePresent "mke-present" Required Run "the configuration has `kind: swarm`, and hosts have MKE or MSR"
     ClonedNode "cloned-node" Required Run "hosts share a node id"
     NodeRole "node-role" Required Run "the role of a node differs from the configuration"
     NodeState "node-state" Required Run "a node is not ready, not in the swarm, locked, or has an error"

@@ -56,6 +56,7 @@ pub(crate) fn effect(step: &PlannedStep) -> &'static str {
             "restarts MKE containers"
         }
         Impact::Restart if step.has(Effect::RestartsMsr) => "restarts MSR containers",
+        Impact::Restart if step.has(Effect::Promotes) => "changes the quorum",
         Impact::Restart => "restarts the engine or containers",
         Impact::Reboot => "reboots the host",
         Impact::Removal => "removes software or data",

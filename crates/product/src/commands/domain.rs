@@ -10,12 +10,13 @@ use phase::{
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::commands::switches;
+use crate::diagnosis;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
 use crate::maintenance::hooks;
-use crate::mke::{inspect_mke, mke4, readiness};
+use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
 use crate::ports::check_ports;
@@ -53,7 +54,7 @@ impl Domain for ClusterDomain {
     }
 
     fn veto(hosts: &Hosts) -> Option<Finding> {
-        mke4::finding(hosts)
+        diagnosis::veto(hosts)
     }
 
     /// Warns if another run holds the lock, because the plan then describes a passing state.

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Stack;
 use configurer::mcr::CONTAINERD;
 use phase::{Context, Disruption, Failure, Known, Phase, Plan, Scope, Step};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::facts::{Facts, PathState};
+use crate::facts::{EngineState, Facts, PathState};
 use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 
 type HostState = phase::HostState<ClusterDomain>;
@@ -91,6 +92,14 @@ fn is_gone(facts: &Facts, path: &str) -> bool {
 
 /// Describes the engine data that a reset keeps if `spec.mcr.prune` is off, and lists the hosts.
 pub(crate) fn kept(hosts: &Hosts) -> Option<String> {
+    if !hosts.run.has(Stack::Mcr) {
+        let has_engine = hosts
+            .facts()
+            .any(|(_, facts)| facts.engine.state != EngineState::Absent);
+        let kept = "the engines, with their settings, images, named volumes and standalone containers, and the \
+                    `files` and `environment` of the hosts";
+        return has_engine.then(|| kept.to_owned());
+    }
     if hosts.run.config.mcr.prunes() {
         return None;
     }
@@ -138,7 +147,13 @@ impl Phase<ClusterDomain> for ReportLeftovers {
         let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let mut first = None;
         for (id, host) in hosts.iter() {
-            for what in left(prune, host) {
+            // Without a channel, a reset is not meant to remove anything from the hosts.
+            let leftovers = if hosts.run.has(Stack::Mcr) {
+                left(prune, host)
+            } else {
+                Vec::new()
+            };
+            for what in leftovers {
                 first.get_or_insert(id);
                 let names = all.entry(what).or_default();
                 names.push(hosts.run.name(id).to_owned());

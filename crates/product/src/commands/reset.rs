@@ -68,10 +68,12 @@ impl Check<ClusterDomain> for ValidateReset {
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
         let mut found = diagnosis::findings(Reader::Reset, hosts);
         for (id, facts) in hosts.facts() {
-            found.extend(system(id, facts));
+            found.extend(system(&hosts.run, id, facts));
             found.extend(privilege(id, facts));
-            found.extend(package_database(id, facts));
-            found.extend(held_packages(&hosts.run, id, facts));
+            if hosts.run.has(Mcr) {
+                found.extend(package_database(id, facts));
+                found.extend(held_packages(&hosts.run, id, facts));
+            }
             found.extend(unresponsive_engine(hosts, id, facts));
             // A full file system is acceptable, because the reset frees space. Without root, none is writable.
             let closed = facts
@@ -107,13 +109,19 @@ fn unresponsive_engine(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Findi
     } else {
         "start"
     };
+    let products = if hosts.run.has(Mke) {
+        "MKE, MSR or "
+    } else {
+        ""
+    };
+    let mut hint = format!("run `{}` on the host", facts.engine_command(verb));
+    if hosts.run.has(Mcr) {
+        hint.push_str(", or set `spec.mcr.prune: true` to remove all data of every engine");
+    }
     Some(CheckId::EngineLeftovers.error(
         id,
-        "the engine does not respond, so the reset cannot remove MKE, MSR or the swarm state from it",
-        format!(
-            "run `{}` on the host, or set `spec.mcr.prune: true` to remove all data of every engine",
-            facts.engine_command(verb)
-        ),
+        format!("the engine does not respond, so the reset cannot remove {products}the swarm state from it"),
+        hint,
     ))
 }
 

@@ -28,7 +28,7 @@ impl Check<ClusterDomain> for ValidateHosts {
         let run = &hosts.run;
         let mut found = Vec::new();
         for (id, facts) in hosts.facts() {
-            found.extend(checks::system(id, facts));
+            found.extend(checks::system(run, id, facts));
             let refused = checks::privilege(id, facts);
             // Without root, many facts are missing, and the remaining checks would be misleading.
             let is_seen = refused.is_empty();
@@ -41,7 +41,7 @@ impl Check<ClusterDomain> for ValidateHosts {
             if facts.engine.state == EngineState::Absent {
                 found.extend(checks::package_database(id, facts));
             }
-            found.extend(checks::names(id, facts));
+            found.extend(checks::names(run, id, facts));
             found.extend(checks::proxies(run, id, facts));
             if hosts.cluster.mke == Mke::Absent || run.is_new_in_role(id, facts) {
                 found.extend(new_node(run, id, facts));
@@ -53,7 +53,8 @@ impl Check<ClusterDomain> for ValidateHosts {
             found.extend(checks::files(run, id, facts));
             found.extend(file_checks::findings(run, id, facts));
             found.extend(engine::service_checks::findings(run, id, facts));
-            let settings = configure_mcr::problem(run, id, facts);
+            let settings = configure_mcr::problem(run, id, facts)
+                .or_else(|| configure_mcr::live_restore(facts));
             found.extend(
                 settings.map(|(problem, hint)| CheckId::EngineSettings.error(id, problem, hint)),
             );

@@ -1,5 +1,6 @@
-//! Reports engines other than MCR. launchpad never replaces or removes them by itself.
+//! Reports engines that launchpad cannot manage: all but MCR if there is a channel. It never replaces or removes them by itself.
 
+use config::Stack;
 use phase::{Finding, HostId};
 use rig::shell;
 
@@ -15,7 +16,10 @@ pub(super) fn refused(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
     let refused = each(hosts).filter(|(id, facts, engine)| {
         let is_node = facts.has_swarm_state() || presumed_node(hosts, facts).is_some();
-        matches!(engine, ForeignEngine::Package(_))
+        // A node whose own engine is stopped may merely have a user with a rootless one.
+        let is_unmanaged = !run.has(Stack::Mcr) && !matches!(engine, ForeignEngine::Rootless(_));
+        is_unmanaged
+            || matches!(engine, ForeignEngine::Package(_))
             || run.may_change(*id) && !is_node
             || installs_packages(run, *id, facts)
     });
@@ -24,15 +28,15 @@ pub(super) fn refused(hosts: &Hosts) -> Vec<Finding> {
             "check the address of this host in the configuration. If it is correct, {}",
             removal(facts, engine)
         );
-        CheckId::ForeignEngine.error(id, message(engine), hint)
+        CheckId::ForeignEngine.error(id, message(hosts, engine), hint)
     };
     refused.map(error).collect()
 }
 
 pub(super) fn all(hosts: &Hosts) -> Vec<Finding> {
     let warning = |(id, facts, engine)| {
-        let hint = format!("to replace it with MCR, {}", removal(facts, engine));
-        CheckId::ForeignEngine.warning(id, message(engine), hint)
+        let hint = format!("to replace it, {}", removal(facts, engine));
+        CheckId::ForeignEngine.warning(id, message(hosts, engine), hint)
     };
     each(hosts).map(warning).collect()
 }
@@ -40,7 +44,10 @@ pub(super) fn all(hosts: &Hosts) -> Vec<Finding> {
 /// Warns that a reset keeps these engines.
 pub(super) fn kept(hosts: &Hosts) -> Vec<Finding> {
     let warning = |(id, facts, engine)| {
-        let message = format!("{}, so the reset keeps it and its data", message(engine));
+        let message = format!(
+            "{}, so the reset keeps it and its data",
+            message(hosts, engine)
+        );
         let hint = format!("if you no longer need it, {}", removal(facts, engine));
         CheckId::ForeignEngine.warning(id, message, hint)
     };
@@ -52,14 +59,19 @@ fn each(hosts: &Hosts) -> impl Iterator<Item = (HostId, &Facts, &ForeignEngine)>
     all.filter_map(|(id, facts)| Some((id, facts, facts.engine.foreign.as_ref()?)))
 }
 
-fn message(engine: &ForeignEngine) -> String {
+fn message(hosts: &Hosts, engine: &ForeignEngine) -> String {
     let origin = match engine {
         ForeignEngine::Package(name) => format!("the package `{name}`"),
         ForeignEngine::Snap => "the snap `docker`".to_owned(),
+        ForeignEngine::Rootless(socket) => format!("rootless Docker (`{socket}`)"),
         ForeignEngine::Program(path) => format!("`{path}`"),
         ForeignEngine::Unknown => "an unknown program".to_owned(),
     };
-    format!("the container engine comes from {origin}, not MCR")
+    if hosts.run.has(Stack::Mcr) {
+        format!("the container engine comes from {origin}, not MCR")
+    } else {
+        format!("the container engine comes from {origin}, which launchpad cannot manage")
+    }
 }
 
 fn removal(facts: &Facts, engine: &ForeignEngine) -> String {
@@ -79,6 +91,10 @@ fn removal(facts: &Facts, engine: &ForeignEngine) -> String {
             facts.engine_command("stop"),
             shell::show(["rm", path])
         ),
+        ForeignEngine::Rootless(_) => {
+            "run `dockerd-rootless-setuptool.sh uninstall` as the user who owns that socket"
+                .to_owned()
+        }
         ForeignEngine::Unknown => {
             "uninstall the program that `ss -lxp | grep docker.sock` shows to root".to_owned()
         }

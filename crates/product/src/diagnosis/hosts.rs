@@ -165,9 +165,9 @@ fn restart(hosts: &Hosts, id: HostId, facts: &Facts) -> impl Iterator<Item = Fin
     let hazard = next_start::hazard(hosts, facts, settings).filter(|_| facts.engine_runs());
     let hazards = hazard.into_iter().chain(next_start::boot_hazard(facts));
     // Another engine may have another service, and read its settings from elsewhere.
-    let is_mcr = facts.engine.foreign.is_none();
+    let is_managed = facts.engine.foreign.is_none();
     hazards
-        .filter(move |_| is_mcr)
+        .filter(move |_| is_managed)
         .map(move |hazard| CheckId::EngineRestart.warning(id, hazard.reason, hazard.hint))
 }
 
@@ -188,7 +188,7 @@ fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     if places.first().is_none_or(|data| data.free_kib.is_none()) {
         found.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
     }
-    let needed_kib = min_disk(run.role(id)).max(MIN_FREE_BYTES) / 1024;
+    let needed_kib = min_disk(run, id).max(MIN_FREE_BYTES) / 1024;
     let is_low = |place: &&Place| {
         let is_engines = facts.engine_places().any(|one| one.path == place.path);
         let lacks_space = is_engines && place.free_kib.is_some_and(|free| free < needed_kib);

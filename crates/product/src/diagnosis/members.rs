@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use config::Stack;
 use config::Suggest;
 use phase::{Finding, HostId};
 
@@ -240,7 +241,7 @@ pub(crate) fn split_managers(hosts: &Hosts) -> Option<Finding> {
     let members = Vec::from_iter(hosts.run.managers().into_iter().filter_map(swarm_of));
     let count = BTreeSet::from_iter(members.iter().map(|(_, swarm)| swarm)).len();
     let parts = Vec::from_iter(members.iter().map(|(id, (swarm, _))| {
-        let mke = if swarm_has_mke(&hosts[*id].facts) {
+        let mke = if swarm_has_mke(&hosts[*id].facts) || !hosts.run.has(Stack::Mke) {
             ""
         } else {
             " (without MKE)"

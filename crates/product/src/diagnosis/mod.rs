@@ -8,7 +8,7 @@
 //! | `members` | the finding for each standing |
 //! | `installation` | installations of MKE that are partial, removed or running |
 //! | `hosts` | hosts that were not read, engines, disks |
-//! | `foreign_engines` | engines that are not MCR |
+//! | `foreign_engines` | engines that launchpad cannot manage |
 //!
 //! Checks of a command's own arguments, such as the backup of `restore`, stay with that command.
 //!
@@ -155,6 +155,8 @@ checks! {
     Swarm engine::checks::hanging:                __         Yes    __          __       __       __       __;
     Mcr   foreign_engines::kept:                  __         __     __          __       __       Yes      __;
     Swarm foreign_engines::refused:               __         Yes    __          Yes      Yes      __       __;
+    Swarm engine::own_packages::findings:         __         Yes    __          Yes      Yes      __       __,
+        unless foreign_engines::refused;
     Mcr   engine::checks::missing_channel:        __         Yes    __          Yes      Yes      __       __;
     Mke   mke::checks::old_engine:                __         Yes    __          Yes      Yes      __       __;
     Mke   mke::checks::end_of_life:               __         Yes    __          __       __       __       __;
@@ -166,6 +168,11 @@ checks! {
     Swarm unlisted_nodes::left_out:               __         __     Yes         __       __       __       __;
     Mke   swarm::msr_ucp_url::findings:           __         Yes    __          __       __       __       __;
     Mke   msr::checks::findings:                  __         Yes    __          __       __       __       __;
+}
+
+/// Returns why no command may change these hosts. All other findings would give wrong advice.
+pub(crate) fn veto(hosts: &Hosts) -> Option<Finding> {
+    mke::mke4::finding(hosts).or_else(|| swarm::cluster_kind::mismatch(hosts))
 }
 
 /// Runs the checks of one column.

@@ -7,6 +7,7 @@ mod watched_paths;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use config::Stack;
 use config::Suggest;
 use configurer::Platform;
 use phase::{Context, Domain, Event, Failure, HostId, Polled, Polling};
@@ -14,11 +15,13 @@ use rig::privilege::Privilege;
 use rig::{Command, Host};
 use serde_json::json;
 
+use crate::facts::parse::foreign;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
 use crate::run::standing::Unread;
 use crate::run::{ClusterDomain, Run, lock};
+use crate::tool::names::POD_PREFIX;
 use crate::tool::{LABEL_OPERATION, MSR};
 
 /// Runs the discovery script on a host, and parses its output.
@@ -122,6 +125,14 @@ async fn run_script(
             .hint(format!("run `{check}` to diagnose the login"))
     })?;
     facts.files.compare(&config.files);
+    if !run.has(Stack::Mke) {
+        // Another Kubernetes may use the engine. Its pods are no sign of MKE.
+        let containers = &mut facts.mke.containers;
+        containers.retain(|name| !name.starts_with(POD_PREFIX));
+    }
+    if !run.has(Stack::Mcr) {
+        facts.engine.foreign = foreign::without_channel(&facts);
+    }
     Sudo::explain(host, &mut facts).await;
     let found = Privilege::parse(&facts.system.privilege);
     if !host.has_sudo_password() {

@@ -171,6 +171,21 @@ pub fn problem(run: &Run, id: HostId, facts: &Facts) -> Option<(String, &'static
     needed.then_some((text, FIX_HINT))
 }
 
+/// Returns a message and a hint if an engine that has yet to join runs with `live-restore`, although
+/// daemon.json does not have it.
+pub fn live_restore(facts: &Facts) -> Option<(String, &'static str)> {
+    // An engine that has not read launchpad's own settings is restarted before it joins.
+    let is_blocked =
+        facts.engine.has_live_restore && !facts.swarm.is_member() && !facts.engine.needs_restart;
+    is_blocked.then(|| {
+        (
+            "the engine runs with `live-restore`, which prevents it from joining a swarm".to_owned(),
+            "remove `--live-restore` from the engine's service, if it is there, and restart the engine. This \
+             stops its containers",
+        )
+    })
+}
+
 /// Reports a manually added setting that makes `docker swarm init` and `join` fail. Such settings
 /// are already rejected in `mcrConfig`.
 fn swarm_conflict_hint(facts: &Facts, text: &str) -> Option<String> {
@@ -313,7 +328,7 @@ impl Phase<ClusterDomain> for ConfigureMcr {
     }
 
     fn title(&self) -> &'static str {
-        "Configure MCR"
+        "Configure the engine"
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<WriteDaemonJson> {

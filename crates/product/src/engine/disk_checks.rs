@@ -54,7 +54,7 @@ pub(crate) fn image_store(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Fi
         store.mount,
         gigabytes(free),
     );
-    let needed = min_disk(run.role(id));
+    let needed = min_disk(run, id);
     Some(match free < needed {
         true => CheckId::DiskSpace.error(
             id,

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use configurer::action::Action;
 use configurer::family::Needed;
 use configurer::mcr;
 use configurer::repository::Repository;
@@ -13,19 +14,22 @@ use serde_json::{Value, json};
 
 use crate::engine::configure_mcr::Reader;
 use crate::engine::package_checks::with_module_hint;
-use crate::engine::{download_packages, refused_setting, service, turn};
+use crate::engine::{download_packages, own_packages, refused_setting, service, turn};
 use crate::facts::{EngineState, Facts, SwarmState, text_hash};
 use crate::host::actions::execute_with_progress;
+use crate::host::prepare_hosts::missing_tools;
 use crate::run::{Aspect, ClusterDomain, Hosts, Run};
+
+const OWN_PACKAGES_HINT: &str = "check that the host can reach its repositories, and that they have these \
+    packages; `spec.mcr.packages` selects others";
 
 pub struct InstallMcr;
 
 #[derive(Debug, Serialize)]
 pub struct InstallEngine {
-    /// The release channel, which determines the engine version.
-    pub channel: String,
-    pub repository: String,
-    /// Distribution packages that are also installed, because the engine or MKE needs them.
+    #[serde(flatten)]
+    pub origin: Origin,
+    /// Distribution packages that are also installed, because the engine, MKE or launchpad needs them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
     /// Distribution packages that the engine replaces.
@@ -33,13 +37,30 @@ pub struct InstallEngine {
     pub replaces: Vec<String>,
 }
 
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+pub enum Origin {
+    Mcr {
+        /// The release channel, which determines the engine version.
+        channel: String,
+        repository: String,
+    },
+    /// The host's own repositories.
+    Host { engine_packages: Vec<String> },
+}
+
 impl fmt::Display for InstallEngine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "install MCR from channel {} of {}",
-            self.channel, self.repository
-        )?;
+        match &self.origin {
+            Origin::Mcr {
+                channel,
+                repository,
+            } => write!(f, "install MCR from channel {channel} of {repository}")?,
+            Origin::Host { engine_packages } => {
+                let names = engine_packages.join(", ");
+                write!(f, "install {names} from the host's repositories")?;
+            }
+        }
         if !self.packages.is_empty() {
             write!(f, ", with {}", self.packages.join(", "))?;
         }
@@ -85,12 +106,25 @@ fn replaced(facts: &Facts) -> Vec<String> {
 /// Returns the change and its reason, if a host needs the engine installed.
 pub(crate) fn change(run: &Run, facts: &Facts) -> Option<(InstallEngine, String)> {
     let why = why_install(facts)?;
+    if let Some(engine_packages) = own_packages::of_engine(run, facts) {
+        if !own_packages::are_needed(&engine_packages, facts) {
+            return None;
+        }
+        let change = InstallEngine {
+            origin: Origin::Host { engine_packages },
+            packages: missing_tools(facts),
+            replaces: Vec::new(),
+        };
+        return Some((change, why));
+    }
     let mcr = run.config.expect_channel();
     let change = InstallEngine {
-        channel: mcr.name.clone(),
-        repository: match run.inputs.bundle {
-            Some(_) => "the bundle".to_owned(),
-            None => config::without_password(&mcr.repo_url),
+        origin: Origin::Mcr {
+            channel: mcr.name.clone(),
+            repository: match run.inputs.bundle {
+                Some(_) => "the bundle".to_owned(),
+                None => config::without_password(&mcr.repo_url),
+            },
         },
         packages: needed(run, facts),
         replaces: replaced(facts),
@@ -167,16 +201,26 @@ async fn install_packages(
             None => platform.install_engine(&repository, installed, &mut owned),
         }
     };
+    let installed = execute_install(cx, id, facts, &actions).await;
+    installed.map_err(|failure| failure.or_hint(download_packages::HINT))
+}
+
+/// Executes the actions of an install, and explains a failure that the engine's settings have caused.
+async fn execute_install(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+    actions: &[Action],
+) -> Result<(), Failure> {
     let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();
     let configured = &cx.run.host_config(id).mcr_config;
-    let installed = execute_with_progress(cx, id, &actions).await;
+    let installed = execute_with_progress(cx, id, actions).await;
     let path = facts.paths().daemon_json;
     installed.map_err(|failure| {
         let service = service::current(facts);
         with_module_hint(refused_setting::with_hint(
             failure, text, path, configured, &service,
         ))
-        .or_hint(download_packages::HINT)
     })
 }
 
@@ -204,7 +248,7 @@ impl Phase<ClusterDomain> for InstallMcr {
     }
 
     fn title(&self) -> &'static str {
-        "Install MCR"
+        "Install the engine"
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<InstallEngine> {
@@ -226,8 +270,11 @@ impl Phase<ClusterDomain> for InstallMcr {
         })
     }
 
-    fn values(&self, _: &Step<&InstallEngine>, hosts: &Hosts) -> Value {
-        source(&hosts.run)
+    fn values(&self, step: &Step<&InstallEngine>, hosts: &Hosts) -> Value {
+        match &step.change.origin {
+            Origin::Mcr { .. } => source(&hosts.run),
+            Origin::Host { engine_packages } => json!(engine_packages),
+        }
     }
 
     fn predict(&self, step: &Step<&InstallEngine>, hosts: &mut Hosts) {
@@ -250,7 +297,9 @@ impl Phase<ClusterDomain> for InstallMcr {
         for name in &step.change.replaces {
             facts.packages.installed.remove(name);
         }
-        predict_repository(&run, facts);
+        if let Origin::Mcr { .. } = step.change.origin {
+            predict_repository(&run, facts);
+        }
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -263,8 +312,21 @@ impl Phase<ClusterDomain> for InstallMcr {
         step: &Step<&InstallEngine>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        prepare(cx, step.host, hosts).await?;
-        install(cx, step.host, hosts).await?;
+        match &step.change.origin {
+            Origin::Mcr { .. } => {
+                prepare(cx, step.host, hosts).await?;
+                install(cx, step.host, hosts).await?;
+            }
+            Origin::Host { engine_packages } => {
+                let packages = step.change.packages.iter().chain(engine_packages);
+                let packages = Vec::from_iter(packages.map(String::as_str));
+                let facts = &hosts[step.host].facts;
+                let actions = facts.platform()?.install_engine_packages(&packages);
+                execute_install(cx, step.host, facts, &actions)
+                    .await
+                    .map_err(|failure| failure.or_hint(OWN_PACKAGES_HINT))?;
+            }
+        }
         turn::confirm(cx, step.host, hosts).await
     }
 }

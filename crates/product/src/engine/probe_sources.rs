@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use config::Mke;
+use configurer::Platform;
 use configurer::channel::Offer;
 use configurer::sources::{Seen, Sources};
 use phase::{Context, Failure, HostId, Observe};
@@ -21,10 +22,16 @@ use crate::run::{ClusterDomain, Run};
 
 pub struct ProbeSources;
 
+/// Returns the platform of a host, if MCR has packages for it.
+fn with_mcr(facts: &Facts) -> Option<Box<dyn Platform>> {
+    let platform = facts.platform().ok();
+    platform.filter(|platform| platform.support().has_mcr)
+}
+
 /// Returns the URLs that a host must reach, and the display name of each.
 fn sources(run: &Run, id: HostId, facts: &Facts) -> (Sources, BTreeMap<String, String>) {
     // Validation rejects hosts without a supported platform.
-    let Ok(platform) = facts.platform() else {
+    let Some(platform) = with_mcr(facts) else {
         return Default::default();
     };
     let mut names = BTreeMap::new();
@@ -87,7 +94,7 @@ fn is_trusted_by_files(
 
 /// Returns the reason to read the channel for a host, if any.
 fn interest(run: &Run, id: HostId, facts: &Facts) -> Option<Interest> {
-    facts.platform().ok()?;
+    with_mcr(facts)?;
     // The offer of an earlier hop would make the engine look current.
     if needs_engine(run, id, facts) || facts.engine_runs() && predates_channel(run, id, facts) {
         return Some(Interest::Needed);

@@ -115,7 +115,7 @@ pub(crate) fn lost_socket(facts: &Facts, settings: Option<&str>) -> Option<Hazar
         ),
     };
     let reason =
-        format!("{place} leaves the engine without its local socket, which MKE and launchpad need");
+        format!("{place} leaves the engine without its local socket, which launchpad needs");
     Some(Hazard::new(reason, hint))
 }
 

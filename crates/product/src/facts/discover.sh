@@ -3,7 +3,7 @@
 # $1 mark of this run, first on every header line
 # $2 `detect`, `override` (sudooverride: take sudo without trying it), `elevated` (sudo has started this script), or
 #    `no-sudo` (sudo would count another failed login)
-# $3 port of the MKE controller
+# $3 port of the MKE controller; empty for `kind: swarm`
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
@@ -219,6 +219,15 @@ if [ -n "$all" ]; then
     curl -fs -m 5 --noproxy '*' --unix-socket /var/run/docker.sock http://localhost/info >/dev/null 2>&1 </dev/null && text=socket
   fi
   [ -z "$text" ] || say other-engine 0
+  if [ -z "$port" ]; then
+    text=
+    for socket in /run/user/*/docker.sock; do [ ! -S "$socket" ] || text=$socket; done
+    [ -z "$text" ] || say rootless-engine 0
+    # A stopped engine does not list its containers.
+    text=$data/volumes/ucp-controller-server-certs
+    [ ! -d "$text" ] || say controller-volume 0
+    [ -z "$brief" ] || ! command -v dockerd >/dev/null || slow installed-engine 5 dockerd --version
+  fi
   file proxy-drop-in /etc/systemd/system/docker.service.d/http-proxy.conf when
   text=absent status=3
   for list in /etc/apt/sources.list.d/mirantis.sources /etc/yum.repos.d/docker-ee.repo /etc/zypp/repos.d/mirantis.repo; do
@@ -378,7 +387,7 @@ case $manages in
       text=$(ask "$engine/nodes" "$engine/services?filters=%7B%22name%22:%5B%22ucp%22%5D%7D" |
         sed 's/,"Plugins":\[[^]]*\]//g; s/,"TLSInfo":{[^}]*}//g')
       say swarm $?
-      [ -z "$all" ] ||
+      [ -z "$all" ] || [ -z "$port" ] ||
         slow ping 8 curl -ksS --noproxy '*' -m 5 -o /dev/null -w '%{http_code}\n' "https://127.0.0.1:$port/_ping"
     else
       text=$(

@@ -36,16 +36,30 @@ pub struct Engine {
     /// The uptime of the engine.
     #[serde(skip)]
     pub age_seconds: Option<f64>,
-    /// Set if the host has an engine that does not come from the packages of MCR.
+    /// Whether the engine runs with `live-restore`, from whichever source.
+    #[serde(skip)]
+    pub has_live_restore: bool,
+    /// Whether the program `docker` is missing.
+    #[serde(skip)]
+    pub lacks_client: bool,
+    /// The version that runs after the next restart. Only read by `status`, for `kind: swarm`.
+    #[serde(skip)]
+    pub installed_version: Option<String>,
+    /// The socket of a user's rootless engine. Only read for `kind: swarm`.
+    #[serde(skip)]
+    pub rootless_socket: Option<String>,
+    /// Set if launchpad cannot manage the engine of the host. With a channel, it manages only MCR.
     #[serde(skip)]
     pub foreign: Option<ForeignEngine>,
 }
 
-/// How an engine other than MCR was installed.
+/// How an engine that launchpad cannot manage was installed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ForeignEngine {
     Package(&'static str),
     Snap,
+    /// The socket of a rootless engine.
+    Rootless(String),
     /// The path of a `dockerd` from an archive, or from an unknown package.
     Program(String),
     /// Only its socket was found.

@@ -48,7 +48,7 @@ pub use swarm::{
     Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,
 };
 pub(crate) use swarm::{
-    LABEL_CLUSTER, LABEL_CONFIGURED, LABEL_DOWNTIME, LABEL_DRAINED, LABEL_PENDING_HOOKS,
+    LABEL_CLUSTER, LABEL_CONFIGURED, LABEL_DOWNTIME, LABEL_DRAINED, LABEL_KIND, LABEL_PENDING_HOOKS,
 };
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,

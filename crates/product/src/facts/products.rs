@@ -43,6 +43,9 @@ pub struct MkeOnHost {
     /// Whether a containerd task of MKE runs.
     #[serde(skip)]
     pub has_task: bool,
+    /// Whether the data directory has a volume of the controller. Only read for `kind: swarm`.
+    #[serde(skip)]
+    pub has_controller_volume: bool,
     /// Whether the container of etcd exists, but is stopped or paused.
     #[serde(skip)]
     pub is_etcd_stopped: bool,

@@ -144,6 +144,9 @@ pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 /// Label of managers with the name of the cluster.
 pub(crate) const LABEL_CLUSTER: &str = "com.mirantis.launchpad.cluster";
 
+/// Records `kind: swarm` on the managers. Clusters with MKE do not have this label.
+pub(crate) const LABEL_KIND: &str = "com.mirantis.launchpad.kind";
+
 /// Label of a node whose maintenance has begun, until its hooks of `maintenance.after` have succeeded.
 pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hooks";
 

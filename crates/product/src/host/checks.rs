@@ -1,7 +1,8 @@
 //! Pure per-host checks shared by several commands.
 
-use config::{KubernetesNetwork, Role, Suggest};
+use config::{KubernetesNetwork, Role, Stack, Suggest};
 use configurer::environment::TruncatedLine;
+use configurer::family::Unsupported;
 use configurer::proxy;
 use phase::{Finding, HostId};
 use rig::access::{self, Place, Trouble};
@@ -37,7 +38,7 @@ pub(crate) fn privilege(id: HostId, facts: &Facts) -> Vec<Finding> {
     vec![CheckId::NoRoot.error(id, message, hint)]
 }
 
-/// Reports MKE ports that are in use by other programs, unless the swarm or MKE may hold them.
+/// Reports ports of the cluster that are in use by other programs, unless the swarm or MKE may hold them.
 pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let is_taken_by_us =
         facts.swarm.is_member() || !facts.mke.containers.is_empty() || !facts.installers.is_empty();
@@ -60,7 +61,7 @@ pub(crate) fn ports_in_use(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding>
     vec![CheckId::PortInUse.error(
         id,
         format!(
-            "ports that MKE needs are already in use: {}",
+            "ports that the cluster needs are already in use: {}",
             in_use.join(", ")
         ),
         format!(
@@ -93,8 +94,18 @@ const MIN_MEMORY: (u64, u64) = (7_500_000_000, 3_700_000_000);
 /// Minimum free disk space of a manager and of a worker, in bytes: 10 GB and 500 MB in `/var`.
 const MIN_DISK: (u64, u64) = (10_000_000_000, 500_000_000);
 
-pub(crate) fn system(id: HostId, facts: &Facts) -> Option<Finding> {
+pub(crate) fn system(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+    let name = &facts.system.os.name;
+    if facts.is_windows() && !run.has(Stack::Mke) {
+        let message = format!("`kind: swarm` does not support {name}");
+        return Some(CheckId::UnsupportedSystem.error(id, message, "use a Linux host"));
+    }
     match facts.platform() {
+        Ok(platform) if run.has(Stack::Mcr) && !platform.support().has_mcr => {
+            let hint = Unsupported::System { name: name.clone() }.hint();
+            let message = format!("{name} is not supported by MCR");
+            Some(CheckId::UnsupportedSystem.error(id, message, hint))
+        }
         Ok(platform) => platform.support().warning.map(|warning| {
             let hint = "please report whether it works, so that it can be listed as supported";
             CheckId::UnsupportedSystem.warning(id, warning, hint)
@@ -139,9 +150,9 @@ pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-pub(crate) fn names(id: HostId, facts: &Facts) -> Vec<Finding> {
+pub(crate) fn names(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::new();
-    if !facts.network.localhost_resolves {
+    if !facts.network.localhost_resolves && run.has(Stack::Mke) {
         found.push(CheckId::LocalhostName.error(
             id,
             "the name `localhost` does not resolve",
@@ -226,10 +237,12 @@ pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     ))
 }
 
-pub(crate) fn min_disk(role: Role) -> u64 {
-    match role {
-        Role::Manager => MIN_DISK.0,
-        Role::Worker | Role::Msr => MIN_DISK.1,
+/// Without MKE, a manager needs no more space than a worker.
+pub(crate) fn min_disk(run: &Run, id: HostId) -> u64 {
+    if run.is_manager(id) && run.has(Stack::Mke) {
+        MIN_DISK.0
+    } else {
+        MIN_DISK.1
     }
 }
 
@@ -242,7 +255,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         Role::Manager => ("manager", MIN_MEMORY.0),
         Role::Worker | Role::Msr => ("worker", MIN_MEMORY.1),
     };
-    let min_disk = min_disk(run.role(id));
+    let min_disk = min_disk(run, id);
     let mut found = Vec::new();
     let memory = facts.system.machine.memory_bytes;
     if memory > 0 && memory < min_memory {
@@ -288,7 +301,7 @@ pub(crate) fn firewall(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> 
     let check = run.config.command_line(Suggest::CheckPorts);
     Some(CheckId::Firewall.warning(
         id,
-        format!("{firewall} runs on the host, and may block ports that MKE needs"),
+        format!("{firewall} runs on the host, and may block ports that the cluster needs"),
         format!("`{check}` shows which ones are closed, and the commands that open them"),
     ))
 }

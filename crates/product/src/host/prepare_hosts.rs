@@ -4,6 +4,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Stack;
 use configurer::Owned;
 use configurer::action::Action;
 use configurer::environment::Edit;
@@ -76,6 +77,18 @@ pub(crate) fn changes_proxies(run: &Run, id: HostId, facts: &Facts) -> bool {
     decide(run, id, facts).proxies
 }
 
+/// Returns the missing packages that launchpad itself needs: its scripts reach the engine through curl.
+pub(crate) fn missing_tools(facts: &Facts) -> Vec<String> {
+    // If the database is unreadable, every package seems to be missing.
+    let platform = facts.platform().ok();
+    let Some(platform) = platform.filter(|_| facts.packages.database_error.is_none()) else {
+        return Vec::new();
+    };
+    let missing = platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
+    let tools = missing.into_iter().filter(|name| *name == "curl");
+    tools.map(str::to_owned).collect()
+}
+
 fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
     let wanted = run.environment(id);
     let mut owned = facts.files.owned.clone();
@@ -98,6 +111,9 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
         _ => false,
     };
     let packages = match (&facts.engine.state, &platform) {
+        // A new engine gets them in the same call of the package manager.
+        (EngineState::Absent, _) if !run.has(Stack::Mcr) => Vec::new(),
+        _ if !run.has(Stack::Mcr) => missing_tools(facts),
         // With a bundle, the prerequisites are installed together with the engine.
         (EngineState::Absent, Some(platform)) if run.inputs.bundle.is_none() => {
             let missing =
@@ -136,15 +152,18 @@ impl Phase<ClusterDomain> for PrepareHosts {
     fn plan(&self, hosts: &Hosts) -> Plan<Prepare> {
         Plan::for_each(hosts, "every host is prepared", |id, host| {
             let change = decide(&hosts.run, id, &host.facts);
-            let why = if !change.packages.is_empty() {
-                "these packages are needed to set up the engine repository"
-            } else if change.proxies || !change.set.is_empty() || !change.unset.is_empty() {
-                "`environment` of the host differs"
-            } else if !change.leftovers.is_empty() {
-                "a run was killed"
-            } else {
-                return None;
-            };
+            let why =
+                if !change.packages.is_empty() && host.facts.engine.state != EngineState::Absent {
+                    "launchpad needs this package to query the engine"
+                } else if !change.packages.is_empty() {
+                    "these packages are needed to set up the engine repository"
+                } else if change.proxies || !change.set.is_empty() || !change.unset.is_empty() {
+                    "`environment` of the host differs"
+                } else if !change.leftovers.is_empty() {
+                    "a run was killed"
+                } else {
+                    return None;
+                };
             Some(Step::new(id, change, why, Disruption::Live))
         })
     }

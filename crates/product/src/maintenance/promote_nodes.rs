@@ -3,6 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Stack;
 use phase::{Context, Disruption, Effect, Failure, Phase, Plan, Scope, Step};
 use serde::Serialize;
 
@@ -54,8 +55,10 @@ impl Phase<ClusterDomain> for PromoteNodes {
             hosts.run.changes_role(id, &host.facts).then(|| {
                 let why = "the host is configured as a manager";
                 // MKE recreates its containers on the node.
+                let restarts = hosts.run.has(Stack::Mke).then_some(Effect::RestartsMke);
                 Step::new(id, Promote { node }, why, Disruption::Restart)
-                    .doing([Effect::Promotes, Effect::RestartsMke])
+                    .doing([Effect::Promotes])
+                    .doing(restarts)
             })
         })
     }

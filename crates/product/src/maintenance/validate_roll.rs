@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use config::Endpoint;
 use configurer::Boot;
+use phase::phases::Severity;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
@@ -26,9 +27,8 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         found.extend(host::checks::privilege(id, facts));
     }
     for (id, facts) in selected(hosts) {
-        found.extend(facts.platform().err().map(|failure| {
-            CheckId::UnsupportedSystem.error(id, failure.message, failure.hint.unwrap_or_default())
-        }));
+        let system = host::checks::system(&hosts.run, id, facts);
+        found.extend(system.filter(|finding| finding.severity == Severity::Error));
         found.extend(reboot(hosts, id, facts));
     }
     found

@@ -5,6 +5,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use config::Role;
+use config::Stack;
 use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Scope, Step};
 use serde::Serialize;
 
@@ -69,10 +70,14 @@ impl Phase<ClusterDomain> for LeaveOldSwarm {
             Self::PrunedHosts => (Standing::Pruned, "its node was pruned from this swarm"),
         };
         let steps = hosts.cluster.with_standing(due).map(|id| {
-            let loss = format!(
-                "the old swarm state of `{}`, its running tasks, and its copy of MKE's data",
-                hosts.run.name(id)
-            );
+            let name = hosts.run.name(id);
+            let loss = if hosts.run.has(Stack::Mke) {
+                format!(
+                    "the old swarm state of `{name}`, its running tasks, and its copy of MKE's data"
+                )
+            } else {
+                format!("the old swarm state of `{name}`, and its running tasks")
+            };
             let volumes = Vec::from_iter(stale_volumes().map(Resource::Prefixed));
             let step = Step::new(id, Discard, why, Disruption::Destroy);
             step.losing_all(LossKind::Membership, loss, volumes)
@@ -102,6 +107,9 @@ impl Phase<ClusterDomain> for LeaveOldSwarm {
         let platform = facts.platform()?;
         // Leave first: the agent of the old swarm would recreate the containers.
         leave(cx, step.host, &*platform).await?;
+        if !cx.run.has(Stack::Mke) {
+            return Ok(());
+        }
         let volumes = Vec::from_iter(stale_volumes());
         parts::stop(cx, step.host, facts).await?;
         let command = facts.platform()?.remove_mke_parts(&[], &volumes);

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::{Drain, Role};
+use config::{Drain, Role, Stack};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::backup::back_up_mke::reuse_notice;
@@ -47,7 +47,6 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         true => format!("at most {} unavailable at a time", settings.max_unavailable),
         false => settings.to_string(),
     };
-    let unlisted = unlisted_workers(start);
     let has_mke = start.cluster.mke_version().is_some() && !start.cluster.has_upgrade_under_way;
     let unhealthy = nodes
         .iter()
@@ -67,7 +66,7 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
             step.notices.extend(clients_notice(start));
         }
         if step.has(Effect::UpgradesMke) && step.kind != StepKind::Recovery {
-            step.notices.extend(unlisted.clone());
+            step.notices.extend(unlisted_workers(start));
         }
         if step.has(Effect::UpgradesMke) {
             step.notices.extend(plain_upgrade(start));
@@ -79,7 +78,7 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         let node = restarted(step);
         // The outage of a cluster that is too small for a quorum says more.
         if step.outage.is_none() {
-            let outage = mke_outage(step);
+            let outage = mke_outage(step).filter(|_| run.has(Stack::Mke));
             step.notices.extend(outage.map(str::to_owned));
             // A leader that is demoted restarts as a worker.
             if node.is_some_and(|(id, facts)| facts.swarm.is_leader && run.is_manager(*id)) {
@@ -178,10 +177,12 @@ fn other_survivors(start: &Hosts, forced: &str) -> Option<String> {
     let names: Vec<&str> = names.filter(|name| *name != forced).collect();
     (!names.is_empty()).then(|| {
         let names = names.join(", ");
-        format!(
-            "Survivors: once MKE is healthy, the swarm state of {names} is discarded, followed \
-             by a rejoin."
-        )
+        let when = if start.run.has(Stack::Mke) {
+            "once MKE is healthy, "
+        } else {
+            ""
+        };
+        format!("Survivors: {when}the swarm state of {names} is discarded, followed by a rejoin.")
     })
 }
 

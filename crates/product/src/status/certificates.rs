@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use config::Stack;
 use config::{Role, Suggest};
 use phase::HostId;
 
@@ -57,6 +58,9 @@ impl Kind {
                 "the engine should have renewed it: check the clock, and {}",
                 exec_hint(run, id, "docker info")
             ),
+            Self::SwarmAuthority if !run.has(Stack::Mke) => {
+                "make a backup, then run `docker swarm ca --rotate` on a manager".to_owned()
+            }
             Self::SwarmAuthority => {
                 format!("{ROTATE} (`ca --cluster --rotate`). `docker swarm ca` can break MKE")
             }

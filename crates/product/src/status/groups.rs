@@ -1,5 +1,6 @@
 //! Counts how many managers and MSR replicas may still fail.
 
+use config::Stack;
 use phase::HostId;
 use serde::Serialize;
 
@@ -35,6 +36,9 @@ impl Group {
             return Self::new(0, known.unwrap_or(configured.len()), hosts, &configured);
         }
         let swarm = Quorum::of_swarm(hosts, hosts);
+        if !hosts.run.has(Stack::Mke) {
+            return Self::of(&swarm, hosts, &configured);
+        }
         let mke = Quorum::of_mke(hosts, hosts);
         let [of_swarm, of_mke] =
             [&swarm, &mke].map(|quorum| Self::of(quorum, hosts, &configured).may_fail);

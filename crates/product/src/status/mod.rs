@@ -52,7 +52,6 @@ use crate::catalogue::Catalogue;
 use crate::diagnosis::{self, Reader};
 use crate::mke::checks::unsupported_release;
 use crate::mke::etcd::Etcd;
-use crate::mke::mke4;
 
 const DAY_SECONDS: i64 = 86_400;
 
@@ -63,6 +62,8 @@ const NOTICE_DAYS: u32 = 30;
 #[derive(Debug, Serialize)]
 pub struct Status {
     pub cluster: String,
+    /// The `kind` of the configuration.
+    pub kind: String,
     /// Whether there is no error. Warnings do not count.
     pub healthy: bool,
     pub managers: Group,
@@ -114,7 +115,7 @@ impl Status {
             let ended = releases.ended(&mke, oldest("msr").as_ref(), time);
             problems.extend(ended.into_iter().map(unsupported_release));
         }
-        if let Some(finding) = mke4::finding(hosts) {
+        if let Some(finding) = diagnosis::veto(hosts) {
             problems = Problems::new(&hosts.run);
             problems.push(finding);
             problems.extend(diagnosis::hosts::apart_from_cluster(hosts));
@@ -126,8 +127,8 @@ impl Status {
             end_of_life: oldest("mke").and_then(|mke| releases.end_of_life(&mke)),
             msr_end_of_life: oldest("msr").and_then(|msr| releases.msr_end_of_life(&msr)),
             cluster: hosts.run.config.name.clone(),
+            kind: hosts.run.config.kind.clone(),
             healthy: problems.is_healthy(),
-
             msr_replicas: Group::of_replicas(hosts),
             nodes,
             versions,

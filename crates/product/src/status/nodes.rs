@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use config::Suggest;
+use config::{Stack, Suggest};
 use phase::HostId;
 use serde::Serialize;
 
@@ -141,6 +141,10 @@ fn state(
     let (message, hint) = if node.labels.contains_key(LABEL_DRAINED) {
         let message = "an unfinished `apply` or `roll` has drained the node";
         (message, run_hint(run, Suggest::Plan))
+    } else if node.is_manager() && node.availability == Availability::Drain && !run.has(Stack::Mke)
+    {
+        // Docker recommends draining the managers, to keep tasks off them.
+        return;
     } else {
         let update = ["docker", "node", "update", "--availability", "active"];
         let update = rig::shell::show(update.into_iter().chain([node.hostname.as_str()]));

@@ -15,7 +15,7 @@ use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 type Installed = fn(&Facts) -> Option<&str>;
 
-fn mcr_version(facts: &Facts) -> Option<&str> {
+fn engine_version(facts: &Facts) -> Option<&str> {
     if facts.engine.foreign.is_some() {
         return None;
     }
@@ -28,24 +28,26 @@ pub(super) fn check(
     problems: &mut Problems<'_>,
 ) -> BTreeMap<&'static str, Vec<String>> {
     let run = &hosts.run;
-    let products: [(&str, Installed, Option<&Version>); 3] = [
-        ("mcr", mcr_version, None),
+    let products: [(&str, &str, Installed, Option<&Version>); 3] = [
+        ("mcr", "the engine", engine_version, None),
         (
             "mke",
+            "MKE",
             |facts| facts.mke.proxy_version.as_deref(),
             run.config.mke.as_ref().map(|mke| &mke.version),
         ),
         (
             "msr",
+            "MSR",
             |facts| facts.msr.as_ref()?.version.as_deref(),
             run.msr().map(|msr| &msr.version),
         ),
     ];
     beyond_channel(hosts, problems);
+    awaiting_restart(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
     let (mut all, unlisted) = (BTreeMap::new(), unlisted_nodes(hosts));
-    for (key, installed, wanted) in products {
-        let name = key.to_uppercase();
+    for (key, name, installed, wanted) in products {
         let found = hosts.facts();
         let found = found.filter_map(|(id, facts)| Some((run.name(id), installed(facts)?)));
         // Of the other nodes, the managers know only the engine.
@@ -92,6 +94,25 @@ fn beyond_channel(hosts: &Hosts, problems: &mut Problems<'_>) {
             let message = format!("MCR {version} is newer than the channel `{}`", channel.name);
             let hint = "set `spec.mcr.channel` to the channel that it came from";
             problems.push(CheckId::EngineDowngrade.warning(id, &message, hint));
+        }
+    }
+}
+
+/// Warns about engines that still run after an upgrade of their package, as those of Debian do.
+fn awaiting_restart(hosts: &Hosts, problems: &mut Problems<'_>) {
+    for (id, facts) in hosts.facts() {
+        let installed = facts.engine.installed_version.as_deref();
+        if let Some((installed, running)) = installed.zip(engine_version(facts))
+            && installed != running
+        {
+            let message = format!("the engine runs as {running}, but {installed} is installed");
+            let (only, options) = (&[hosts.run.name(id)], &["--reboot".to_owned()]);
+            let roll = hosts
+                .run
+                .config
+                .command_line(Suggest::Roll { only, options });
+            let hint = format!("to start the installed version, run `{roll}`");
+            problems.push(CheckId::EngineOutdated.warning(id, &message, hint));
         }
     }
 }

@@ -13,6 +13,7 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::json;
 
 use crate::check_id::CheckId;
+use crate::facts::LABEL_KIND;
 use crate::facts::{MkeInputs, Node};
 use crate::run::cluster::Mke;
 use crate::run::{ClusterDomain, Hosts, Job, Run};
@@ -264,8 +265,7 @@ pub(crate) fn records(hosts: &Hosts, id: HostId) -> BTreeMap<&'static str, Strin
 
 /// Returns whether the node of a manager has the records.
 pub(crate) fn are_recorded(node: &Node) -> bool {
-    let mut settings = SETTINGS.iter();
-    settings.any(|setting| node.labels.contains_key(setting.label))
+    node.labels.contains_key(MKE_FLAGS) || node.labels.contains_key(LABEL_KIND)
 }
 
 /// Returns the labels of a node that an administrator has set to [`ACCEPT`].

@@ -15,11 +15,13 @@ use rig::redact::REDACTED;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::facts::{LABEL_CONFIGURED, Node};
+use crate::facts::{LABEL_CONFIGURED, LABEL_KIND, Node};
 use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::configured_labels::{self, Labels};
 use crate::swarm::node_changes::Change;
-use crate::swarm::{LABEL_MANAGED, LABEL_MSR, health, install_settings, msr_ucp_url, nodes};
+use crate::swarm::{
+    LABEL_MANAGED, LABEL_MSR, cluster_kind, health, install_settings, msr_ucp_url, nodes,
+};
 use crate::tool::names::LABEL_SANS;
 
 pub struct LabelNodes;
@@ -102,6 +104,7 @@ impl SetLabels {
             .map(|(key, value)| (key, Some(value)));
         let records = records
             .chain([(LABEL_CONFIGURED, configured.record)])
+            .chain([(LABEL_KIND, cluster_kind::record(&hosts.run, id))])
             .chain(obsolete)
             .filter(|(key, value)| present.get(*key) != value.as_ref());
         let (mut shown, mut replaced) = (Labels::new(), Labels::new());

@@ -2,6 +2,7 @@
 //! and membership checks. This file implements the init, join and leave commands.
 
 pub(crate) mod checks;
+pub(crate) mod cluster_kind;
 pub(crate) mod cluster_name;
 pub(crate) mod configured_labels;
 pub mod health;

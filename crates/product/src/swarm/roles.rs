@@ -1,5 +1,6 @@
 //! Reports nodes whose role differs from the configuration, unless the run can change it.
 
+use config::Stack;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
@@ -40,7 +41,8 @@ fn obstacle(hosts: &Hosts, facts: &Facts) -> Option<(&'static str, &'static str)
     let node = facts.node_id().and_then(|id| cluster.nodes.get(id));
     // MKE's agent reconfigures the node, and is a swarm task.
     let runs_tasks = node.is_some_and(|node| {
-        node.state == NodeState::Ready && chosen_availability(node) == Availability::Active
+        let is_active = chosen_availability(node) == Availability::Active;
+        node.state == NodeState::Ready && (is_active || !run.has(Stack::Mke))
     });
     if facts.has_replica() {
         Some((

@@ -1,17 +1,28 @@
 //! Phrases and lists that several messages share.
 
+use config::Stack;
+
 /// Maximum number of workloads that a message names.
 pub(crate) const MAX_NAMED: usize = 10;
 
 /// Maximum number of items in a line of progress.
 const MAX_SUMMARISED: usize = 3;
 
-pub(crate) const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`; \
-    `--drain-timeout` gives workloads more time";
-
 pub(crate) const AWAIT_DELAY: &str = "wait until the restart delay has passed, then run again";
 
 pub(crate) const MAKE_ROOM: &str = "add a node, or relax their constraints";
+
+/// Returns the hint for workloads that have not returned.
+pub(crate) fn diagnose(stack: Stack) -> String {
+    let pods = if stack.has(Stack::Mke) {
+        " or `kubectl get pods -A -o wide`"
+    } else {
+        ""
+    };
+    format!(
+        "see `docker service ps --no-trunc NAME`{pods}; `--drain-timeout` gives workloads more time"
+    )
+}
 
 /// Joins the first [`MAX_NAMED`] items, and counts the others.
 pub(crate) fn list(items: impl ExactSizeIterator<Item = impl ToString>, separator: &str) -> String {

@@ -136,7 +136,7 @@ fn write_versions(page: &mut Markup, history: &History) {
     let is_one_mke = of_mke.count() == 1;
     for row in rows.iter().take(MAX_ROWS) {
         let (name, is_restored) = match row.component {
-            Component::Engine => ("Container engine (MCR)", false),
+            Component::Engine => ("Container engine", false),
             Component::Mke => ("MKE", history.has_done(Effect::RestoresMke)),
             Component::Msr => ("MSR", history.has_done(Effect::RestoresMsr)),
         };

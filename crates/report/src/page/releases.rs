@@ -10,7 +10,7 @@ use crate::phrases::count;
 const NAMES: [(Component, &str); 3] = [
     (Component::Mke, "MKE"),
     (Component::Msr, "MSR"),
-    (Component::Engine, "MCR"),
+    (Component::Engine, "engine"),
 ];
 
 /// Returns the versions after the run, such as `MKE 3.9.7`.

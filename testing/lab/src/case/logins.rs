@@ -187,7 +187,7 @@ async fn no_privilege(test: &mut TestContext, path: &str) -> Result<()> {
         when: "without a way to become root",
         within: FIRST_LOOK,
         says: &says,
-        never_says: &["MKE needs are already in use"],
+        never_says: &["the cluster needs are already in use"],
     };
     refused(test, &["apply", "-c", path], &refusal).await?;
     test.moment("after-refusal").await?;

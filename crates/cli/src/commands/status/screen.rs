@@ -182,6 +182,7 @@ fn license(license: &License) -> String {
 fn label(key: &str) -> String {
     match key {
         "client_ca" | "etcd_ca" | "swarm_ca" => key.replace("_ca", " CA"),
+        "mcr" => "engine".to_owned(),
         "swarm_node" => "nodes".to_owned(),
         product => product.to_uppercase(),
     }

@@ -153,7 +153,7 @@ async fn the_proposed_releases_can_be_installed_together() {
     let ran = run(&empty_fleet(), &text, "rehearse").await;
 
     assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
-    let result = r"cluster `my-cluster` now runs MKE [\d.]+, MSR [\d.]+,\s+MCR\s+\d";
+    let result = r"cluster `my-cluster` now runs MKE [\d.]+, MSR [\d.]+,\s+engine\s+\d";
     assert!(
         regex::Regex::new(result).unwrap().is_match(&ran.stdout),
         "{}",

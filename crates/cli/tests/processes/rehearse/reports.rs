@@ -198,7 +198,7 @@ fn phase_is_done_before_the_next_one_on_its_hosts_is_announced() {
         assert!(before.contains(&done), "{earlier}\n{log}");
         assert_eq!(log.matches(&done).count(), 1, "{log}");
     }
-    let overlap = "phase: Install MCR (while \"Configure MCR\" continues)\n";
+    let overlap = "phase: Install the engine (while \"Configure the engine\" continues)\n";
     assert!(log.contains(overlap), "{log}");
     assert!(log.contains("phase: Install MKE\n"), "{log}");
 }

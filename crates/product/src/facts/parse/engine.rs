@@ -130,6 +130,10 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         root_dir: text("/DockerRootDir").map(str::to_owned),
         storage_driver: text("/Driver").map(str::to_owned),
         started: started.map(Known::Is),
+        has_live_restore: value["LiveRestoreEnabled"] == true,
+        lacks_client: responses.status == 127,
+        installed_version: installed_version(&part("installed-engine")),
+        rootless_socket: part("rootless-engine").good().first().cloned(),
         foreign: None,
     };
     let pem = |name: &str| part(name).text().filter(|text| !text.is_empty());
@@ -188,6 +192,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         })
         .collect();
     facts.mke = mke(&responses, &containers, &swarm, &part("ping"));
+    facts.mke.has_controller_volume = !part("controller-volume").good().is_empty();
     if facts.swarm.is_manager {
         facts.mke.license = text("/ProductLicense").map(str::to_owned);
         facts.mke.authorities = ["etcd-authority", "client-authority"].map(pem);
@@ -199,6 +204,12 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
     facts.certificates = hashes(&part("certificates"));
     let has_mke = facts.mke.proxy_version.is_some();
     facts.unknown.extend(failed_parts(part, has_mke));
+}
+
+/// Parses `Docker version 26.1.5+dfsg1, build 411e817`.
+fn installed_version(part: &Part) -> Option<String> {
+    let line = part.good().first()?.strip_prefix("Docker version ")?;
+    Some(line.split_once(',')?.0.to_owned())
 }
 
 /// Returns the node id, the address and the port of each manager.

@@ -1,17 +1,14 @@
-//! Recognises engines that are not MCR.
+//! Recognises engines that launchpad cannot manage.
 
 use crate::facts::parse::part::Part;
 use crate::facts::{EngineState, Facts, ForeignEngine};
 
 const MCR: &str = "docker-ee";
 
-const PACKAGES: &[&str] = &[
-    "docker.io",
-    "docker-ce",
-    "moby-engine",
-    "docker",
-    "podman-docker",
-];
+/// Podman's replacement for the program `docker`.
+const PODMAN: &str = "podman-docker";
+
+const PACKAGES: &[&str] = &["docker.io", "docker-ce", "moby-engine", "docker", PODMAN];
 
 /// Returns the foreign engine of a Linux host whose engine and packages are already parsed.
 pub(super) fn engine(facts: &Facts, part: &impl Fn(&str) -> Part) -> Option<ForeignEngine> {
@@ -46,4 +43,20 @@ pub(super) fn engine(facts: &Facts, part: &impl Fn(&str) -> Part) -> Option<Fore
         return Some(ForeignEngine::Program(path.clone()));
     }
     (facts.engine_runs() || other.first() == "socket").then_some(ForeignEngine::Unknown)
+}
+
+/// Returns the foreign engine of a host in a cluster without a channel. There, the origin of the packages
+/// does not matter, as long as the engine is a system service that reads the usual settings.
+pub(crate) fn without_channel(facts: &Facts) -> Option<ForeignEngine> {
+    if facts.packages.installed.contains_key(PODMAN) {
+        return Some(ForeignEngine::Package(PODMAN));
+    }
+    // Beside a running system engine, a user's own engine does no harm.
+    if let Some(socket) = &facts.engine.rootless_socket
+        && !facts.engine_runs()
+    {
+        return Some(ForeignEngine::Rootless(socket.clone()));
+    }
+    let foreign = facts.engine.foreign.clone();
+    foreign.filter(|engine| matches!(engine, ForeignEngine::Snap | ForeignEngine::Unknown))
 }

@@ -2,7 +2,7 @@
 //! and no error is returned.
 
 mod engine;
-mod foreign;
+pub(crate) mod foreign;
 mod network;
 pub(super) mod part;
 pub(crate) mod unknown;

@@ -75,7 +75,7 @@ causes! {
         "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first. For workers, `spec.update.drain: always` also avoids this";
     LastReplica "last-replica" Warning(CheckId::MayNotReturn),
         "the last ready replicas of workloads whose other replicas fail are stopped, and may fail, too"
-        "repair them first; see `docker service ps --no-trunc NAME` or `kubectl get pods -A -o wide`";
+        "repair them first; for a service, see `docker service ps --no-trunc NAME`";
     MaxAttempts "max-attempts" Warning(CheckId::MayNotReturn),
         "each downtime uses up a restart attempt, so tasks with `max_attempts` may not return"
         LIFT_LIMIT;

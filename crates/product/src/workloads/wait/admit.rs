@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::{Arc, Mutex};
 
+use config::Stack;
 use config::{DrainPolicy, Suggest};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
@@ -22,7 +23,7 @@ use crate::workloads::model::{Kind, NodeRef, Source, Workload, Workloads};
 use crate::workloads::read::containers::{self, Container};
 use crate::workloads::read::observer::{Sources, lock};
 use crate::workloads::read::{PARALLEL_READS, pods};
-use crate::workloads::text::DIAGNOSE;
+use crate::workloads::text::diagnose;
 
 /// A node that is about to go down.
 pub(super) struct AdmissionRequest {
@@ -104,7 +105,10 @@ impl AdmissionRequest {
             if policy == DrainPolicy::Force {
                 cx.warn(Some(self.host), format!("{failure}; continuing"), None);
             } else {
-                cx.enforce(self.host, self.refusal(failure, policy))?;
+                cx.enforce(
+                    self.host,
+                    self.refusal(failure, policy, cx.run.config.stack()),
+                )?;
             }
             scope = AdmissionScope::OtherNodes;
         }
@@ -163,7 +167,7 @@ impl AdmissionRequest {
         scope == AdmissionScope::All && self.interruption.evicts_pods() && source != Source::Engine
     }
 
-    fn refusal(&self, failure: Failure, policy: DrainPolicy) -> Failure {
+    fn refusal(&self, failure: Failure, policy: DrainPolicy, stack: Stack) -> Failure {
         let verb = match self.interruption {
             Interruption::Command => "changed",
             Interruption::Restart => "restarted",
@@ -177,7 +181,8 @@ impl AdmissionRequest {
         };
         refusal
             .or_hint(format!(
-                "{DIAGNOSE}, and `--force-drain` continues without them"
+                "{}, and `--force-drain` continues without them",
+                diagnose(stack)
             ))
             .excluding_host()
     }

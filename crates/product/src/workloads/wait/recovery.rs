@@ -17,7 +17,7 @@ use crate::workloads::decide::verdict::Verdict;
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::Source;
 use crate::workloads::read::observer::Sources;
-use crate::workloads::text::{DIAGNOSE, list, summarise};
+use crate::workloads::text::{diagnose, list, summarise};
 
 pub(super) struct Wait<'a> {
     /// The host that waits.
@@ -131,9 +131,9 @@ impl Wait<'_> {
             let polled = cx.wait_until(self.host, &what, polling, || {
                 self.poll(select, &unread, start)
             });
-            let polled = polled
-                .await
-                .map_err(|failure| CheckId::WorkloadDown.failure(failure.or_hint(DIAGNOSE)))?;
+            let polled = polled.await.map_err(|failure| {
+                CheckId::WorkloadDown.failure(failure.or_hint(diagnose(cx.run.config.stack())))
+            })?;
             let Some(mut late) = polled else {
                 return Ok(Ending::CutShort);
             };
