@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use config::Stack;
 use config::{Config, Reads, Suggest};
 use phase::{Effect, Ending, Mode};
 use product::commands::apply::apply;
@@ -147,6 +148,27 @@ pub(super) async fn inputs(
     config: &Config,
     options: &ChangeOptions,
 ) -> Result<RunInputs, CliError> {
+    let upgrades = "upgrade engines with the operating system, through `roll` (see docs/swarm.md)";
+    let flags = [
+        (
+            on(options.force_upgrade),
+            Stack::Mcr,
+            "--force-upgrade",
+            upgrades,
+        ),
+        (
+            options.multi_hop,
+            Stack::Mke,
+            "--multi-hop",
+            "omit it: engines need no intermediate upgrades",
+        ),
+        (options.repair_msr, Stack::Mke, "--repair-msr", "omit it"),
+    ];
+    for (is_given, needs, flag, instead) in flags {
+        if is_given {
+            configuration::require(config, needs, flag, instead)?;
+        }
+    }
     Ok(RunInputs {
         bundle: bundle::open(world, config, options.bundle.as_deref()).await?,
         only: selection::chosen(config, &options.only)?,

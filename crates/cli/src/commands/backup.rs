@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use config::Stack;
 use config::{Config, Host, Reads, Role};
 use phase::{Ending, HostId, Mode};
 use product::archive::stored_backup::{Part, StoredBackup};
@@ -95,6 +96,12 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
 
 async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Backups).await?;
+    configuration::require(
+        &config,
+        Stack::Mke,
+        "backup",
+        "follow \"Back up the swarm\" in Docker's administration guide",
+    )?;
     let asks = arguments.swarm && !arguments.dry_run && !arguments.yes;
     let confirm_policy = consent::required(world, asks, "`--swarm` stops the engine of a manager")?;
     let (mode, prompt) = match arguments.dry_run {

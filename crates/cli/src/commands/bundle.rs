@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use config::Stack;
 use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint, Suggest};
 use phase::{Ending, Mode};
 use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
@@ -21,6 +22,9 @@ use crate::run::finished::exit_status;
 use crate::run::session::{self, Request};
 use crate::signals::interruptible;
 use crate::world::World;
+
+/// What a plain swarm does in place of a bundle.
+const OFFLINE_HINT: &str = "give the hosts a package mirror, or install their engines beforehand";
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct BundleArguments {
@@ -42,6 +46,7 @@ pub(crate) struct BundleArguments {
 
 pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Result<u8, CliError> {
     let mut config = configuration::load(world, &arguments.cluster, Reads::Supplies).await?;
+    configuration::require(&config, Stack::Mke, "bundle", OFFLINE_HINT)?;
     let collectors = arguments.from.iter().enumerate();
     let collectors = collectors.map(|(index, target)| collector(&config, index, target));
     let collectors = collectors.collect::<Result<Vec<Host>, CliError>>()?;
@@ -153,6 +158,7 @@ pub(crate) async fn open(
     let Some(path) = path else {
         return Ok(None);
     };
+    configuration::require(config, Stack::Mke, "--bundle", OFFLINE_HINT)?;
     let path = world.current_dir.join(path);
     world.files.claim(&path);
     world.inform(&format!("verifying the bundle `{}`", path.display()));

@@ -73,6 +73,7 @@ pub(crate) async fn run(
         world.command_line = None;
     }
     let config = configuration::load(world, &arguments.cluster, Reads::Login).await?;
+    configuration::require_api(&config, "client-config")?;
     let user = credentials(&config)?;
     let home = world.home.clone().ok_or_else(no_home)?;
     // Report local problems before requesting a bundle.

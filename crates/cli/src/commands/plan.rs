@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use config::Stack;
 use config::{NoPath, Reads, Version};
 use phase::{Ending, Mode};
 use product::commands::apply::apply;
@@ -142,6 +143,12 @@ fn stage(to: Destination, value: &impl Serialize) -> Result<Destination, CliErro
 /// Shows the upgrade path from the installed MKE release to `to`.
 async fn path(world: &mut World, arguments: &PlanArguments, to: &Version) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
+    configuration::require(
+        &config,
+        Stack::Mke,
+        "--path",
+        "omit it: engines need no intermediate upgrades",
+    )?;
     let request = Request::observing("plan", &arguments.common, &arguments.cluster);
     let finished = session::run(world, &request, config, describe).await?;
     let hosts = &finished.report.hosts;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
+use config::Stack;
 use config::{Config, Reads, Suggest};
 use phase::{Effect, Ending};
 use product::archive::stored_backup::Part;
@@ -109,6 +110,12 @@ async fn chosen_backup(
     let Some(file) = &arguments.file else {
         return Ok(None);
     };
+    configuration::require(
+        config,
+        Stack::Mke,
+        "--backup",
+        "omit it: a surviving manager has the whole swarm",
+    )?;
     let (place, source) = ((config, &arguments.options.backup), &arguments.source);
     let backup = backups::open_source(world, place, file, (source, &[Part::Mke])).await?;
     if backup.version.is_none() {

@@ -1,4 +1,4 @@
-//! `launchpad reset`: removes MKE and MCR from all configured hosts.
+//! `launchpad reset`: dissolves the cluster, and removes MKE and MCR from all configured hosts.
 
 use clap::{Arg, Args};
 use config::Reads;

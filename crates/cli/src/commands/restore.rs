@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use config::Stack;
 use config::{Config, Reads, Suggest};
 use phase::{Ending, Known, Mode};
 use product::archive::stored_backup::Part;
@@ -73,6 +74,12 @@ pub(crate) struct RecoveryOptions {
 pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
+    configuration::require(
+        &config,
+        Stack::Mke,
+        "restore",
+        "follow \"Back up the swarm\" in Docker's administration guide",
+    )?;
     let mut request = request(world, "restore", options)?;
     let job = RestoreJob {
         swarm: arguments.swarm,

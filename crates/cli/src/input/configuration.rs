@@ -1,6 +1,7 @@
 //! Loads the configuration for a command, and reports its problems.
 
 use config::{Code, Compatibility, Config, Diagnostic, Loaded, Reads, Suggest};
+use config::{Endpoint, LocalShell, Stack};
 use phase::Warning;
 use product::check_id::CheckId;
 use product::commands::supported::{self, Purpose};
@@ -80,7 +81,7 @@ pub(crate) async fn load_quietly(
         world.command_line = None;
     }
     if is_saved_plan(&source.text) {
-        let flag = |name| config::LocalShell::OWN.line(vec![name, &origin]);
+        let flag = |name| LocalShell::OWN.line(vec![name, &origin]);
         let error = CliError::Usage(format!("`{origin}` is a saved plan, not a configuration"));
         return Err(error.hint(format!(
             "pass `{}` to `apply`, or `{}` to `plan`",
@@ -106,6 +107,60 @@ pub(crate) fn refuse_unsupported(config: &Config, purpose: Purpose) -> Result<()
         true => Ok(()),
         false => Err(CliError::Config(diagnostics.into())),
     }
+}
+
+/// Refuses a command or flag that needs software which the cluster does not have.
+pub(crate) fn require(
+    config: &Config,
+    needs: Stack,
+    what: &str,
+    instead: &str,
+) -> Result<(), CliError> {
+    if config.stack().has(needs) {
+        return Ok(());
+    }
+    let message = if needs == Stack::Mcr {
+        format!("`{what}` requires `spec.mcr.channel`")
+    } else {
+        format!("`{what}` does not apply to `kind: swarm`")
+    };
+    Err(CliError::Usage(message).hint(instead))
+}
+
+/// Like [`require`], for a command that gives clients access to MKE.
+pub(crate) fn require_api(config: &Config, what: &str) -> Result<(), CliError> {
+    let manager = config.managers().next().map(|host| &host.connection);
+    let login = match manager {
+        Some(Endpoint::Ssh(ssh)) => Some((&ssh.user, &ssh.address, ssh.port)),
+        Some(Endpoint::OpenSsh(ssh)) => Some((&ssh.user, &ssh.address, ssh.port)),
+        Some(Endpoint::WinRm(_) | Endpoint::Local) | None => None,
+    };
+    let instead = login.map_or_else(
+        || "run `docker` on a manager".to_owned(),
+        |(user, address, port)| {
+            let user = user
+                .as_ref()
+                .map(|user| format!("{user}@"))
+                .unwrap_or_default();
+            let address = if address.contains(':') {
+                format!("[{address}]")
+            } else {
+                address.clone()
+            };
+            let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+            let host = format!("host=ssh://{user}{address}{port}");
+            let create = LocalShell::OWN.line(vec![
+                "docker",
+                "context",
+                "create",
+                &config.name,
+                "--docker",
+                &host,
+            ]);
+            format!("use a Docker context over SSH: `{create}`")
+        },
+    );
+    require(config, Stack::Mke, what, &instead)
 }
 
 /// Returns an error for each private key that does not match its server certificate.

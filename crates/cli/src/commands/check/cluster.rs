@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use config::Stack;
 use config::{Reads, Suggest};
 use phase::Ending;
 use product::assumptions::record_answers::RecordAnswers;
@@ -51,6 +52,11 @@ pub(crate) async fn run(
     arguments: &CheckClusterArguments,
 ) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Cluster).await?;
+    let status = format!(
+        "run `{}` to check the swarm",
+        config.command_line(Suggest::Status)
+    );
+    configuration::require(&config, Stack::Mke, "check cluster", &status)?;
     let out = arguments.out.as_deref();
     let out = out.map(|path| Destination::open(world, path)).transpose()?;
     // The file is meant to be shared, so `--disable-redact` does not apply.

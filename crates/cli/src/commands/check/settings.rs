@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use config::Stack;
 use config::{Agreement, Code, ComparedSetting, Config, MkeSettings, Reads, Role, Suggest};
 use phase::{Failure, HostId};
 use product::commands::check_settings::check_settings;
@@ -46,6 +47,11 @@ pub(crate) async fn run(
     arguments: &CheckSettingsArguments,
 ) -> Result<u8, CliError> {
     let mut config = configuration::load(world, &arguments.cluster, Reads::Settings).await?;
+    let status = format!(
+        "run `{}` to check the swarm",
+        config.command_line(Suggest::Status)
+    );
+    configuration::require(&config, Stack::Mke, "check settings", &status)?;
     credentials(&config)?;
     let configured = config.expect_mke().settings().map_err(|error| {
         CliError::Usage(format!(

@@ -57,6 +57,7 @@ pub(crate) async fn run(world: &mut World, arguments: &TunnelArguments) -> Resul
     world.command_line = None;
     let (common, cluster) = (&arguments.common, &arguments.cluster);
     let mut config = configuration::load(world, cluster, Reads::Login).await?;
+    configuration::require_api(&config, "tunnel")?;
     config.hosts.retain(|host| host.role == Role::Manager);
     let source = Source::new(world, (common, cluster), &config)?;
     let ports = Ports::of(config.expect_mke());
