@@ -62,15 +62,22 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
     let mut notes = Vec::new();
     let members = members::list(manager, readings, &mut notes);
     notes.extend(bastion(&members));
-    let channel = releases::channel(&members, &mut notes);
-    let msr = releases::msr(&members, &mut notes);
+    let has_mke = manager.mke_version.is_some();
+    let channel = (has_mke || releases::all_have_mcr(&members))
+        .then(|| releases::channel(&members, &mut notes));
+    let msr = if has_mke {
+        releases::msr(&members, &mut notes)
+    } else {
+        None
+    };
     let hosts = members.iter().map(|member| {
         let mut host = unread_host(member, &members, role(member, msr.is_some()));
         host.labels = settings::labels(member.node, &mut host.notes);
         match member.facts {
-            Ok(facts) => add_facts(&mut host, facts, &channel),
+            Ok(facts) => add_facts(&mut host, facts, channel.as_deref()),
             Err(failure) => {
-                host.to_do = Some(to_do(member, failure));
+                host.keeps_engine = channel.is_some();
+                host.to_do = Some(to_do(member, failure, host.keeps_engine));
                 host.notes.extend(down_node(member));
             }
         }
@@ -81,9 +88,16 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
     Adopted {
         name: manager.cluster_name().map(str::to_owned),
         hosts,
-        repo_url: releases::repo_url(&members, &mut notes),
+        packages: releases::packages(&members),
+        repo_url: channel
+            .as_ref()
+            .and_then(|_| releases::repo_url(&members, &mut notes)),
         mke_version: releases::mke_version(manager, &members, &mut notes),
-        mke_flags: releases::mke_flags(manager, &members, &mut notes),
+        mke_flags: if has_mke {
+            releases::mke_flags(manager, &members, &mut notes)
+        } else {
+            Vec::new()
+        },
         administrator: None,
         channel,
         msr,
@@ -102,14 +116,18 @@ fn bastion(members: &[Member<'_>]) -> Option<String> {
     })
 }
 
-fn to_do(member: &Member<'_>, failure: &Failure) -> String {
+fn to_do(member: &Member<'_>, failure: &Failure, keeps_engine: bool) -> String {
     let cure = match member.node.is_down() {
         true => "start it",
         false => "correct its connection",
     };
+    let skip = if keeps_engine {
+        " remove `mcrupgradeskip`,"
+    } else {
+        ""
+    };
     format!(
-        "this host could not be read ({}), so its settings are unknown: {cure}, remove \
-         `mcrupgradeskip`, then check its plan",
+        "this host could not be read ({}), so its settings are unknown: {cure},{skip} then check its plan",
         failure.message
     )
 }
@@ -152,7 +170,7 @@ fn unread_host(member: &Member<'_>, all: &[Member<'_>], role: Role) -> AdoptedHo
         ssh: member.ssh.clone(),
         private_interface: None,
         swarm_address: None,
-        keeps_engine: true,
+        keeps_engine: false,
         mcr_config: guess(|facts| !facts.files.owned.daemon_json.is_empty()),
         environment: guess(|facts| !facts.files.owned.environment.is_empty()),
         labels: Settings::Unmanaged,
@@ -161,8 +179,9 @@ fn unread_host(member: &Member<'_>, all: &[Member<'_>], role: Role) -> AdoptedHo
     }
 }
 
-fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: &str) {
-    host.keeps_engine = releases::keeps_engine(facts, channel, &mut host.notes);
+fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: Option<&str>) {
+    host.keeps_engine =
+        channel.is_some_and(|channel| releases::keeps_engine(facts, channel, &mut host.notes));
     host.mcr_config = settings::engine(facts, channel, &mut host.notes);
     host.environment = settings::environment(facts, &mut host.notes);
     host.notes.extend(settings::created_files(facts));

@@ -13,6 +13,7 @@ use crate::host::checks::privilege;
 use crate::msr::storage;
 use crate::ports;
 use crate::run::failure::explain_briefly;
+use crate::swarm::cluster_kind::has_mke_or_msr;
 
 /// The default port of MKE and of MSR.
 pub(super) const HTTPS_PORT: u16 = 443;
@@ -23,13 +24,14 @@ const MAX_CANDIDATES: usize = 8;
 /// The variables that Windows hosts report in addition to those that launchpad has set.
 pub(super) const PROXY_VARIABLES: [&str; 3] = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"];
 
-/// The manager that the user has named. It lists the nodes of a cluster with MKE.
+/// The manager that the user has named. It lists the nodes of the cluster.
 pub struct Manager {
     pub(super) ssh: SshEndpoint,
     /// The address that the connection has reached, if it is direct.
     pub(super) peer: Option<IpAddr>,
     pub(super) facts: Facts,
-    pub(super) mke_version: String,
+    /// `None` for a plain swarm.
+    pub(super) mke_version: Option<String>,
     /// `None` if MKE responds on no port.
     pub(super) controller_port: Option<u16>,
 }
@@ -51,12 +53,12 @@ pub async fn read(host: &Host, address: &str, mark: &str) -> Result<Facts, Failu
 ///
 /// # Errors
 ///
-/// Fails like [`read`], and if the host is not a manager of a working swarm with MKE.
+/// Fails like [`read`], and if the host is not a manager of a working swarm, or has only parts of MKE.
 pub async fn read_manager(host: &Host, ssh: SshEndpoint, mark: &str) -> Result<Manager, Failure> {
     let facts = read(host, &ssh.address, mark).await?;
     let mke_version = installed_mke(&facts)?;
     let mut controller_port = (!facts.mke.is_port_closed).then_some(HTTPS_PORT);
-    if facts.mke.ping != Some(200) {
+    if mke_version.is_some() && facts.mke.ping != Some(200) {
         for port in candidates(&facts, ssh.port.unwrap_or(22)) {
             if gather(host, &ssh.address, mark, port).await?.mke.ping == Some(200) {
                 controller_port = Some(port);
@@ -119,8 +121,8 @@ async fn gather(host: &Host, address: &str, mark: &str, port: u16) -> Result<Fac
     Ok(facts)
 }
 
-/// Returns the version of MKE, or the reason why this host cannot describe a cluster.
-fn installed_mke(facts: &Facts) -> Result<String, Failure> {
+/// Returns the version of MKE if there is one, or the reason why this host cannot describe a cluster.
+fn installed_mke(facts: &Facts) -> Result<Option<String>, Failure> {
     const OTHER: &str = "pass the address of another manager";
     const NEW: &str = "pass the address of a manager. To describe a new cluster, use `--hosts`";
     let refuse = |message: &str, hint: &str| Err(Failure::new(message).hint(hint));
@@ -158,10 +160,11 @@ fn installed_mke(facts: &Facts) -> Result<String, Failure> {
     }
     let mke = &facts.mke;
     match mke.proxy_version.as_ref().or(mke.deployed_version.as_ref()) {
-        Some(version) if !mke.services.is_empty() => Ok(version.clone()),
+        Some(version) if !mke.services.is_empty() => Ok(Some(version.clone())),
+        _ if !has_mke_or_msr(facts) => Ok(None),
         Some(_) | None => refuse(
-            "the swarm has no MKE",
-            "to install MKE on it, list its nodes with `--hosts`",
+            "MKE is only partly installed",
+            "see `docker ps -a` on the host. To finish the install, list the nodes with `--hosts`",
         ),
     }
 }

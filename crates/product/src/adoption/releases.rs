@@ -31,6 +31,27 @@ fn most_common<T: Ord>(values: impl Iterator<Item = T>) -> Option<T> {
     most.map(|(value, _)| value)
 }
 
+/// Returns whether one channel can describe all engines.
+pub(super) fn all_have_mcr(members: &[Member<'_>]) -> bool {
+    read(members).all(|facts| {
+        let has_mcr = facts
+            .platform()
+            .is_ok_and(|platform| platform.support().has_mcr);
+        has_mcr && facts.engine.foreign.is_none()
+    })
+}
+
+/// Returns the packages of Docker CE if all hosts have it. Otherwise, the user chooses for new hosts.
+pub(super) fn packages(members: &[Member<'_>]) -> Vec<String> {
+    const DOCKER_CE: [&str; 3] = ["docker-ce", "docker-ce-cli", "containerd.io"];
+    let is_shared = |name| read(members).all(|facts| facts.packages.installed.contains_key(name));
+    if DOCKER_CE.into_iter().all(is_shared) {
+        DOCKER_CE.map(str::to_owned).into()
+    } else {
+        Vec::new()
+    }
+}
+
 /// Returns the channel of the newest engine, because engines cannot be downgraded.
 pub(super) fn channel(members: &[Member<'_>], notes: &mut Vec<String>) -> String {
     let versions = read(members).filter_map(Facts::engine_version);
@@ -108,13 +129,14 @@ pub(super) fn mke_version(
     manager: &Manager,
     members: &[Member<'_>],
     notes: &mut Vec<String>,
-) -> String {
+) -> Option<String> {
+    let of_manager = manager.mke_version.as_deref()?;
     let managers = read(members).filter(|facts| facts.swarm.is_manager);
     let versions = managers.filter_map(|facts| facts.mke.proxy_version.as_deref());
     let oldest = versions.min_by_key(|text| Version::parse(text).ok());
     let all = read(members).filter_map(|facts| facts.mke.proxy_version.as_deref());
     notes.extend(unfinished_upgrade("MKE", all));
-    oldest.unwrap_or(&manager.mke_version).to_owned()
+    Some(oldest.unwrap_or(of_manager).to_owned())
 }
 
 fn unfinished_upgrade<'v>(

@@ -11,7 +11,7 @@ use crate::facts::{EngineState, Facts, Init, Node};
 use crate::run::settings::SELINUX;
 
 /// Returns the settings in daemon.json.
-pub(super) fn engine(facts: &Facts, channel: &str, notes: &mut Vec<String>) -> Settings {
+pub(super) fn engine(facts: &Facts, channel: Option<&str>, notes: &mut Vec<String>) -> Settings {
     let path = facts.paths().daemon_json;
     let text = facts.files.texts.daemon_json.as_deref();
     let parsed = text.filter(|text| !text.trim().is_empty()).unwrap_or("{}");
@@ -23,7 +23,8 @@ pub(super) fn engine(facts: &Facts, channel: &str, notes: &mut Vec<String>) -> S
         return Settings::Unmanaged;
     };
     values.retain(|key, value| {
-        let is_listed = is_configurable(Section::McrConfig, key, value, channel);
+        let is_listed =
+            is_configurable(Section::McrConfig, key, value, channel.unwrap_or("stable"));
         if !is_listed {
             let outcome = match facts.files.owned.daemon_json.contains_key(key) {
                 true => "launchpad has set it, so `apply` may remove it and restart the engine",
@@ -36,7 +37,7 @@ pub(super) fn engine(facts: &Facts, channel: &str, notes: &mut Vec<String>) -> S
         is_listed
     });
     // Without this entry, `apply` would enable SELinux in the engine.
-    if facts.system.selinux_enforcing {
+    if facts.system.selinux_enforcing && channel.is_some() {
         values
             .entry(SELINUX.to_owned())
             .or_insert(Value::Bool(false));

@@ -31,7 +31,7 @@ pub(crate) struct InitArguments {
     /// MKE version [default: the newest known release]
     #[arg(long, value_name = "VERSION", help_heading = "Cluster")]
     pub(crate) mke_version: Option<String>,
-    /// Container runtime channel [default: the channel that matches the MKE version]
+    /// Container runtime channel [default: the channel that matches the MKE version; none for a swarm]
     #[arg(long, value_name = "CHANNEL", help_heading = "Cluster")]
     pub(crate) channel: Option<String>,
     /// Hosts or ranges (`ops@10.0.0.1:2222`, `10.0.0.11-10.0.0.15`, `node[01-05].example.com`);
@@ -83,4 +83,7 @@ pub(crate) enum ClusterKind {
     /// MKE and MSR
     #[value(name = "mke+msr")]
     MkeAndMsr,
+    /// A plain Docker swarm
+    #[value(name = "swarm")]
+    Swarm,
 }

@@ -68,7 +68,7 @@ impl Interview<'_> {
                 .await?;
             known.name = Some(name);
         }
-        if known.mke_version.is_none() {
+        if known.mke_version.is_none() && !known.is_plain_swarm {
             let version = self
                 .ask("Version of MKE", DEFAULT_MKE, parse_version)
                 .await?;
@@ -181,6 +181,9 @@ impl Interview<'_> {
             };
             let question = format!("Managers among {rest} hosts");
             known.managers = Some(self.ask(&question, &usual, count).await?);
+        }
+        if known.is_plain_swarm {
+            return Ok(known);
         }
         if known.managers.is_some_and(|managers| managers > 1) {
             let question = "Load balancer in front of the managers";

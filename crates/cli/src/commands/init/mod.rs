@@ -122,9 +122,17 @@ async fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Star
     }
     let msr_hosts = match arguments.kind {
         Some(ClusterKind::MkeAndMsr) => arguments.msr_hosts.unwrap_or(1),
-        Some(ClusterKind::Mke) | None => arguments.msr_hosts.unwrap_or(0),
+        Some(ClusterKind::Mke | ClusterKind::Swarm) | None => arguments.msr_hosts.unwrap_or(0),
     };
-    if arguments.kind == Some(ClusterKind::Mke) && msr_hosts > 0 {
+    let is_plain_swarm = arguments.kind == Some(ClusterKind::Swarm);
+    if is_plain_swarm && arguments.mke_version.is_some() {
+        return Err(usage("`--mke-version` does not apply to `--kind swarm`"));
+    }
+    if arguments
+        .kind
+        .is_some_and(|kind| kind != ClusterKind::MkeAndMsr)
+        && msr_hosts > 0
+    {
         return Err(usage("MSR hosts require `--kind mke+msr`"));
     }
     Ok(Starter {
@@ -133,6 +141,7 @@ async fn from_flags(world: &mut World, arguments: &InitArguments) -> Result<Star
         user: arguments.user.clone(),
         key: arguments.key.clone(),
         managers: arguments.managers,
+        is_plain_swarm,
         msr_hosts,
         mke_version: arguments.mke_version.clone(),
         channel: arguments.channel.clone(),

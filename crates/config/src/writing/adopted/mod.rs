@@ -28,11 +28,14 @@ pub struct Adopted {
     /// `None` if the cluster has no recorded name, and none was given.
     pub name: Option<String>,
     pub hosts: Vec<AdoptedHost>,
-    /// The engine's package channel.
-    pub channel: String,
+    /// The channel of MCR. `None` for a plain swarm with other engines.
+    pub channel: Option<String>,
+    /// The engine packages for new hosts, if there is no channel and the default does not fit.
+    pub packages: Vec<String>,
     /// The base URL of the package repositories, unless it is the vendor's.
     pub repo_url: Option<String>,
-    pub mke_version: String,
+    /// `None` for a plain swarm.
+    pub mke_version: Option<String>,
     pub mke_flags: Vec<String>,
     /// The MKE admin user name. The password is read from a variable.
     pub administrator: Option<String>,

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use super::shared::{Block, Defaults};
 use super::{Adopted, AdoptedHost, Settings, Variable};
 use crate::model::host::{Role, invalid_name_reason};
+use crate::schema::SWARM_KIND;
 use crate::text::CURRENT;
 use crate::text::command_line::Suggest;
 use crate::text::shown::visible;
@@ -27,7 +28,11 @@ pub(super) fn document(adopted: &Adopted, variables: &[Variable]) -> String {
     let mut lines = Lines::default();
     header(&mut lines, adopted, variables);
     lines.line(0, &format!("apiVersion: {CURRENT}"));
-    let kind = adopted.msr.as_ref().map_or("mke", |_| "mke+msr");
+    let kind = match (&adopted.mke_version, &adopted.msr) {
+        (None, _) => SWARM_KIND,
+        (Some(_), None) => "mke",
+        (Some(_), Some(_)) => "mke+msr",
+    };
     lines.value(0, "kind", kind);
     lines.line(0, "metadata:");
     if adopted.name.is_none() {
@@ -45,14 +50,16 @@ pub(super) fn document(adopted: &Adopted, variables: &[Variable]) -> String {
 }
 
 fn header(lines: &mut Lines, adopted: &Adopted, variables: &[Variable]) {
+    let unknown = if adopted.mke_version.is_some() {
+        "Licenses, certificates, files, hooks, image repositories, `imageDir`, `cloud`, `configData`, the \
+         settings of the swarm and most flags of the installers"
+    } else {
+        "Files, hooks and most settings of the swarm"
+    };
+    let init = Suggest::Init;
     lines.comment(
         0,
-        &format!(
-            "Written by `{}` from a running cluster. Licenses, certificates, files, hooks, image \
-         repositories, `imageDir`, `cloud`, `configData`, the settings of the swarm and most flags of the \
-         installers cannot be read from it.",
-            Suggest::Init
-        ),
+        &format!("Written by `{init}` from a running cluster. {unknown} cannot be read from it."),
     );
     if !variables.is_empty() {
         lines.line(0, "#");
@@ -208,13 +215,25 @@ pub(super) fn tree(value: &Json) -> Tree {
 }
 
 fn products(lines: &mut Lines, adopted: &Adopted) {
-    lines.line(2, "mcr:");
-    lines.value(4, "channel", &adopted.channel);
+    if let Some(channel) = &adopted.channel {
+        lines.line(2, "mcr:");
+        lines.value(4, "channel", channel);
+    } else if !adopted.packages.is_empty() {
+        lines.line(2, "mcr:");
+        lines.comment(
+            4,
+            "New hosts get these packages. Add their repository with `files`.",
+        );
+        lines.tree(4, &tree(&json!({ "packages": adopted.packages })));
+    }
     if let Some(url) = &adopted.repo_url {
         lines.tree(4, &tree(&json!({ "repoURL": url })));
     }
+    let Some(version) = &adopted.mke_version else {
+        return;
+    };
     lines.line(2, "mke:");
-    lines.value(4, "version", &adopted.mke_version);
+    lines.value(4, "version", version);
     administrator(lines, adopted.administrator.as_deref());
     lines.comment(
         4,

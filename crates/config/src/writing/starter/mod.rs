@@ -39,6 +39,8 @@ pub struct Starter {
     pub key: Option<String>,
     /// Number of managers. By default, derived from the number of hosts.
     pub managers: Option<usize>,
+    /// Whether the cluster has `kind: swarm`. The settings for MKE and MSR are then ignored.
+    pub is_plain_swarm: bool,
     /// Number of MSR hosts, or 0 for a cluster without MSR.
     pub msr_hosts: usize,
     pub mke_version: Option<String>,
@@ -165,6 +167,11 @@ fn roles(starter: &Starter) -> Result<Vec<Assigned>, StarterError> {
                 .then(Vec::new)
                 .ok_or(StarterError::EvenManagers(count))
         });
+    }
+    if starter.is_plain_swarm {
+        // An inventory may have a group for a registry.
+        let registries = assigned.iter_mut().filter(|one| one.role == Role::Msr);
+        registries.for_each(|one| (one.role, one.host.role) = (Role::Worker, Some(Role::Worker)));
     }
     let has_msr = assigned.iter().any(|one| one.role == Role::Msr);
     if !has_msr {

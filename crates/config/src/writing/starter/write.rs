@@ -8,6 +8,7 @@ use super::{
     compatible_channel, role_summary,
 };
 use crate::model::host::{Role, invalid_name_reason};
+use crate::schema::SWARM_KIND;
 use crate::text::CURRENT;
 use crate::text::yaml_out::text;
 use crate::writing::lines::Lines;
@@ -24,22 +25,24 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
     );
     let has_msr = starter.msr_hosts > 0 || assigned.iter().any(|one| one.role == Role::Msr);
     lines.line(0, &format!("apiVersion: {CURRENT}"));
-    lines.line(
-        0,
-        if has_msr {
-            "kind: mke+msr"
-        } else {
-            "kind: mke"
-        },
-    );
+    let (kind, saved) = match (starter.is_plain_swarm, has_msr) {
+        (true, _) => (SWARM_KIND, "Logs and backups"),
+        (false, true) => ("mke+msr", "Logs and client bundles"),
+        (false, false) => ("mke", "Logs and client bundles"),
+    };
+    lines.value(0, "kind", kind);
     lines.line(0, "metadata:");
-    lines.comment(2, "Logs and client bundles are saved under this name.");
+    lines.comment(2, &format!("{saved} are saved under this name."));
     let name = starter.name.as_deref().unwrap_or("my-cluster");
     lines.value(2, "name", name);
     lines.line(0, "spec:");
     hosts(&mut lines, starter, assigned);
-    runtime(&mut lines, starter);
-    mke(&mut lines, starter, assigned);
+    if starter.is_plain_swarm {
+        engine_of_swarm(&mut lines, starter);
+    } else {
+        runtime(&mut lines, starter);
+        mke(&mut lines, starter, assigned);
+    }
     if has_msr {
         lines.line(2, "msr:");
         lines.value(4, "version", DEFAULT_MSR);
@@ -165,6 +168,17 @@ fn names(all: &[Assigned]) -> Vec<Option<String>> {
         name.filter(|name| invalid_name_reason(name).is_none() && taken.insert(lower(name)))
     };
     all.iter().map(name).collect()
+}
+
+fn engine_of_swarm(lines: &mut Lines, starter: &Starter) {
+    if let Some(channel) = &starter.channel {
+        lines.line(2, "mcr:");
+        lines.value(4, "channel", channel);
+    } else {
+        lines.comment(2, "Debian and Ubuntu hosts without an engine get `docker.io`. To install other packages from the hosts' repositories, list them:");
+        lines.line(2, "# mcr:");
+        lines.line(2, "#   packages: [docker-ce, docker-ce-cli, containerd.io]");
+    }
 }
 
 fn runtime(lines: &mut Lines, starter: &Starter) {
