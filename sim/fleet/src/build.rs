@@ -113,7 +113,7 @@ pub enum BuildError {
         known: String,
     },
     /// OpenRC is not available for the profile.
-    #[error("there is no OpenRC for `{profile}`; Ubuntu has it")]
+    #[error("there is no OpenRC for `{profile}`; Debian and Ubuntu have it")]
     OpenRc {
         /// The profile.
         profile: String,

@@ -15,9 +15,9 @@
 //! | module | holds |
 //! |---|---|
 //! | [`files`] | file trees |
+//! | [`date`], [`pattern`], [`posix`] | date formats, glob patterns and POSIX regular expressions |
 //! | [`packages`] | installed and available packages |
 //! | [`environment`] | environment variables |
-//! | [`date`], [`pattern`], [`posix`] | date formats, glob patterns and POSIX regular expressions |
 //! | [`time`] | the virtual duration of operations |
 //! | [`ids`] | host and session ids |
 //! | `wakers` | tasks that wait for a change |

@@ -3,7 +3,9 @@
 //! Packages, units and maintainer scripts match the lab, where archive names and sizes were recorded.
 //! A channel provides the newest version of its release series, according to the MCR release notes.
 
+mod docker_io;
 pub(crate) mod index;
+mod offered;
 pub(crate) mod rpm;
 mod windows;
 
@@ -14,6 +16,7 @@ use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::network::{Condition, Site};
 use crate::packages::{DISTRIBUTION_KEY, Package, PackageFile, Relation, Repository, Signature};
+use crate::profile::{Family, release};
 
 const DOCKER_SERVICE: &str = include_str!("../data/engine/docker.service");
 
@@ -53,7 +56,7 @@ if [ "$1" = purge ] && [ ! -d /run/systemd/system ]; then update-rc.d docker rem
 /// The fingerprint of the repository's signing key.
 const MIRANTIS_KEY: &str = "DD911E995A64A202E85907D6BC14F10B6D085F96";
 
-/// The Ubuntu suites that have packages.
+/// The Ubuntu suites that have packages of MCR.
 const SUITES: [&str; 4] = ["focal", "jammy", "noble", "resolute"];
 
 /// The Debian architectures that have packages.
@@ -172,6 +175,13 @@ const ARCHIVE: &[Known] = &[
         &["libjq1"],
         known("jq", "1.6-2.1+deb12u2", 63_980, 113_664, "/usr/bin/jq"),
     ),
+    known(
+        "apparmor",
+        "3.0.8-3",
+        616_000,
+        2_600_000,
+        "/usr/sbin/apparmor_parser",
+    ),
     known("chrony", "4.3-2", 280_000, 630_784, "/usr/sbin/chronyd"),
     known(
         "nfs-common",
@@ -238,19 +248,20 @@ impl Fleet {
     pub fn add_archive_at(&self, site: &str) {
         self.add_site(site, BTreeMap::new());
         let packages: Vec<Arc<Package>> = ARCHIVE.iter().map(archive_package).collect();
-        let packages = Arc::new(packages);
-        self.world(|world| {
-            for suite in SUITES {
-                world.repositories.push(Repository {
-                    url: format!("http://{site}/ubuntu"),
-                    suite: suite.to_owned(),
-                    component: "main".to_owned(),
-                    key: DISTRIBUTION_KEY.to_owned(),
-                    signature: Signature::Good,
-                    packages: Arc::clone(&packages),
-                });
-            }
-        });
+        let releases = release::names().filter_map(release::find);
+        for release in releases.filter(|release| release.family == Family::Debian) {
+            let mut packages = packages.clone();
+            packages.extend(docker_io::archive(release.codename));
+            let repository = Repository {
+                url: format!("http://{site}/{}", release.distribution()),
+                suite: release.codename.to_owned(),
+                component: "main".to_owned(),
+                key: DISTRIBUTION_KEY.to_owned(),
+                signature: Signature::Good,
+                packages: Arc::new(packages),
+            };
+            self.world(|world| world.repositories.push(repository));
+        }
         self.add_rpm_archive_at(site);
     }
 

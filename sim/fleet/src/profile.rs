@@ -362,8 +362,15 @@ impl<'a> Reader<'a> {
         }
         if self.has_debian {
             let codename = release.codename;
-            let sources = format!("deb http://archive.example.com/ubuntu {codename} main\n");
+            let distribution = release.distribution();
+            let sources =
+                format!("deb http://archive.example.com/{distribution} {codename} main\n");
             self.text("/etc/apt/sources.list", 0o644, sources);
+            if distribution == "debian" {
+                // A minimal Debian has no curl, and `docker.io` does not bring it.
+                self.remove("/usr/bin/curl");
+                self.profile.packages.forget("curl");
+            }
             return;
         }
         self.profile.packages.keys = vec![crate::packages::DISTRIBUTION_KEY.to_owned()];

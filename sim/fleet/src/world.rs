@@ -8,7 +8,7 @@ use rand::rngs::SmallRng;
 use tokio::sync::{oneshot, watch};
 
 use crate::disconnect::DisconnectToken;
-use crate::engine::build::Build;
+use crate::engine::build::{Build, Maker};
 use crate::engine::swarm::Swarm;
 use crate::engine::{Engine, Engines};
 use crate::fault::{Faults, InjectedFault};
@@ -138,16 +138,22 @@ impl World {
     }
 
     /// Returns the build information of an engine version.
-    pub fn build(&self, version: &str) -> Build {
+    pub fn build(&self, version: &str, maker: Maker) -> Build {
         let known = self.engines.builds.get(version).cloned();
-        known.unwrap_or_else(|| Build::of(version))
+        known.unwrap_or_else(|| Build::of(version, maker))
+    }
+
+    /// Returns the build information of the engine that a host has last started.
+    pub(crate) fn build_on(&self, host: HostId) -> Build {
+        let engine = self.engine(host);
+        self.build(&engine.version, engine.maker)
     }
 
     /// Returns the minimum API version of a host's engine.
     pub(crate) fn least_api(&self, host: HostId) -> String {
         let engine = self.engine(host);
         let set = engine.settings.least_api.clone();
-        set.unwrap_or_else(|| self.build(&engine.version).least_api)
+        set.unwrap_or_else(|| self.build_on(host).least_api)
     }
 
     /// Returns the engine of a host.

@@ -62,11 +62,13 @@ pub fn start(
     }
     let root = settings.data_root.clone();
     let fits_swarm = settings.fit_swarm();
+    let maker = crate::engine::build::Maker::of(&world.hosts[host.0].packages);
     let engine = world.engine_mut(host);
     let has_new_store = engine.settings.storage_driver != settings.storage_driver;
     engine.images.is_containerd_store = settings.uses_snapshotter;
     engine.settings = settings;
     version.clone_into(&mut engine.version);
+    engine.maker = maker;
     forget_what_is_gone(world, host, has_new_store, now);
     if world.engine(host).membership.is_none() {
         super::swarm::recovery::adopt(world, host, now);
@@ -97,7 +99,7 @@ pub fn start(
         let later = now + raft::JOINING;
         membership.from = later;
         let membership = membership.clone();
-        let told = world.build(version).version;
+        let told = world.build_on(host).version;
         let labels = world.engine(host).settings.label_map();
         let swarm = world.swarm_mut(membership.swarm);
         if let Some(node) = swarm.nodes.get_mut(&membership.node) {

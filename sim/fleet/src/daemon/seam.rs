@@ -57,9 +57,8 @@ pub fn start(fleet: &Fleet, host: HostId, flags: &[String]) -> Result<(), String
 
 /// The version of the engine that is installed, without epoch and revision.
 pub fn version_of(packages: &Packages) -> String {
-    let names = ["docker-ee", "docker-ce", "docker.io"];
-    let found = names.iter().find_map(|name| packages.get(name));
-    let version = found.map_or("25.0.9", |one| one.package.version.as_str());
+    let found = crate::engine::build::engine_package(packages);
+    let version = found.map_or("25.0.9", |package| package.version.as_str());
     let version = version.split_once(':').map_or(version, |(_, rest)| rest);
     version
         .split(['-', '~', '+'])
@@ -376,7 +375,7 @@ impl Fleet {
         })
     }
 
-    /// Replaces the Mirantis build information for an engine version.
+    /// Replaces the build information for an engine version.
     pub fn set_build(&self, version: &str, build: crate::engine::build::Build) {
         self.world(|world| world.engines.builds.insert(version.to_owned(), build));
     }

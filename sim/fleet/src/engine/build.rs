@@ -1,5 +1,57 @@
 //! Build information of the engine and the Docker CLI.
 
+use crate::packages::{Package, Packages};
+
+/// Who has built an engine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Maker {
+    /// Mirantis.
+    #[default]
+    Mirantis,
+    /// Docker, Inc.
+    Docker,
+    /// Debian, which appends `+dfsg1` to the version.
+    Debian,
+    /// Another distribution.
+    Other,
+}
+
+impl Maker {
+    /// Returns the maker of the engine that is installed.
+    pub fn of(packages: &Packages) -> Self {
+        let Some(package) = engine_package(packages) else {
+            return Self::default();
+        };
+        match package.name.as_str() {
+            "docker-ee" => Self::Mirantis,
+            "docker-ce" => Self::Docker,
+            _ if package.version.contains("+dfsg") => Self::Debian,
+            _ => Self::Other,
+        }
+    }
+}
+
+/// Returns the installed package of the engine.
+pub(crate) fn engine_package(packages: &Packages) -> Option<&Package> {
+    let usual = ["docker-ee", "docker-ce", "docker.io"];
+    let found = usual
+        .iter()
+        .find_map(|name| packages.get(name))
+        .or_else(|| {
+            let mut all = packages
+                .installed
+                .keys()
+                .filter_map(|name| packages.get(name));
+            all.find(|one| {
+                one.package
+                    .files
+                    .iter()
+                    .any(|file| file.path().ends_with("/dockerd"))
+            })
+        });
+    found.map(|one| &*one.package)
+}
+
 /// The build information of an engine version and its bundled components.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Build {
@@ -26,12 +78,18 @@ pub struct Build {
 }
 
 impl Build {
-    /// Returns the Mirantis build of a version.
-    pub(crate) fn of(version: &str) -> Self {
+    /// Returns the build of a version.
+    pub(crate) fn of(version: &str, maker: Maker) -> Self {
+        let (platform, suffix) = match maker {
+            Maker::Mirantis => ("Mirantis Container Runtime", ""),
+            Maker::Docker => ("Docker Engine - Community", ""),
+            Maker::Debian => ("", "+dfsg1"),
+            Maker::Other => ("", ""),
+        };
         let pair = |one: &str, other: &str| (one.to_owned(), other.to_owned());
         Self {
-            version: version.to_owned(),
-            platform: "Mirantis Container Runtime".to_owned(),
+            version: format!("{version}{suffix}"),
+            platform: platform.to_owned(),
             client_commit: "5f9da84".to_owned(),
             commit: "5f9da84".to_owned(),
             go: "go1.21.11".to_owned(),

@@ -64,7 +64,7 @@ pub struct Engines {
     pub swarms: Vec<swarm::Swarm>,
     /// The scheduled events.
     pub queue: queue::Queue,
-    /// Builds from vendors other than Mirantis, by version.
+    /// Builds that replace the usual ones, by version.
     pub(crate) builds: BTreeMap<String, Build>,
     /// The processes of MKE.
     pub(crate) actors: mke::Actors,
@@ -95,6 +95,8 @@ pub struct Engines {
 pub struct Engine {
     /// Its version, like `25.0.9`.
     pub version: String,
+    /// Who has built it.
+    pub maker: build::Maker,
     /// Whether it runs.
     pub is_running: bool,
     /// Whether it accepts requests but never responds.

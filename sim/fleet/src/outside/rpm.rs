@@ -140,7 +140,7 @@ impl Fleet {
     }
 }
 
-fn engine(channel: &str, dist: &str, machine: &str) -> Vec<Arc<Package>> {
+pub(super) fn engine(channel: &str, dist: &str, machine: &str) -> Vec<Arc<Package>> {
     let (engine, containerd) = versions_of(channel);
     let release = format!("1.{dist}");
     let base = |name: &str, version: &str, size: u64, summary: &str| Package {

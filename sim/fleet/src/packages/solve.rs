@@ -10,7 +10,7 @@ use super::{Package, Packages, Relation, State};
 pub struct Request {
     /// Its name.
     pub name: String,
-    /// The exact version, if specified.
+    /// The version, if specified. It may contain wildcards.
     pub version: Option<String>,
 }
 
@@ -205,7 +205,9 @@ impl Work<'_> {
         let here = self.packages.get(&request.name).map(|one| &one.package);
         let offers = self.packages.offers(&request.name);
         let mut all = offers.iter().map(|(_, package)| *package).chain(here);
-        let found = all.find(|package| package.version == *wanted).cloned();
+        let found = all
+            .find(|package| crate::pattern::fits(wanted, &package.version))
+            .cloned();
         match (found, candidate) {
             (Some(found), _) => Ok(found),
             (None, Some(_)) => Err(Unavailable::Version(request.name.clone(), wanted.clone())),

@@ -12,7 +12,7 @@ const SLES_PACKAGES: &str = include_str!("../../data/sles-packages.txt");
 /// An operating system family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Family {
-    /// Ubuntu: apt and dpkg.
+    /// Debian and Ubuntu: apt and dpkg.
     Debian,
     /// RHEL and its derivatives: dnf and rpm.
     El,
@@ -98,6 +98,11 @@ pub struct Release {
 }
 
 impl Release {
+    /// Returns the distribution, which is the first part of the name (`debian`).
+    pub fn distribution(&self) -> &'static str {
+        self.name.split('-').next().unwrap_or_default()
+    }
+
     /// Looks up a key in `os-release`.
     pub fn value(&self, key: &str) -> Option<&str> {
         let mut lines = self.text.lines().filter_map(|line| line.split_once('='));

@@ -24,7 +24,11 @@ fn profiles_differ_in_their_release() {
 
         assert!(text.contains(&format!("ID={id}")) || text.contains(&format!("ID=\"{id}\"")));
         assert!(profile.files.exists("/bin/sh"), "{name}");
-        assert!(profile.packages.get("curl").is_some(), "{name}");
+        assert_eq!(
+            profile.packages.get("curl").is_some(),
+            id != "debian",
+            "{name}"
+        );
         let unit = match profile.family {
             Family::Debian => "ssh.service",
             _ => "sshd.service",

@@ -4,6 +4,7 @@ use futures_util::future::BoxFuture;
 
 use super::{Invocation, Program};
 use fleet::daemon::seam;
+use fleet::engine::build::Maker;
 use fleet::engine::settings::{Flags, Settings};
 
 pub(crate) const PROGRAMS: &[Program] = &[Program {
@@ -30,7 +31,8 @@ async fn run(invocation: &mut Invocation, version: &str) -> Result<u8, String> {
         return Ok(invocation.not_simulated("the option --help"));
     }
     if flags.has("version") {
-        let build = invocation.world(|world| world.build(version));
+        let maker = invocation.host(|host| Maker::of(&host.packages));
+        let build = invocation.world(|world| world.build(version, maker));
         let (version, commit) = (build.version, build.commit);
         invocation.print(&format!("Docker version {version}, build {commit}\n"));
         return Ok(0);

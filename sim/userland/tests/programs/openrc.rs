@@ -176,7 +176,7 @@ fn systems_without_openrc_are_refused() {
 
     assert_eq!(
         refused.to_string(),
-        "there is no OpenRC for `rocky-9`; Ubuntu has it"
+        "there is no OpenRC for `rocky-9`; Debian and Ubuntu have it"
     );
 }
 

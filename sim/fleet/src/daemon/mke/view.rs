@@ -54,7 +54,7 @@ pub(crate) fn look(
         match part {
             ViewSection::Swarm => {
                 view.host_name.clone_from(&world.hosts[host.0].name);
-                view.engine_version = world.build(&engine.version).version;
+                view.engine_version = world.build_on(host).version;
                 view.swarm = swarm(world, host);
             }
             ViewSection::Containers => {

@@ -22,7 +22,7 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
     let engine = world.engine(host);
     let machine = &world.hosts[host.0].hardware;
     let (system, release) = host_info::system(world, host);
-    let build = world.build(&engine.version);
+    let build = world.build_on(host);
     let is_old = major(&engine.version) < 23;
     let kernel = &machine.kernel;
     let count = |wanted: &[Status]| {
@@ -419,7 +419,7 @@ pub fn nothing(error: &str) -> Value {
 pub fn version(world: &World, host: HostId) -> Value {
     let engine = world.engine(host);
     let machine = &world.hosts[host.0].hardware;
-    let build = world.build(&engine.version);
+    let build = world.build_on(host);
     let least_api = world.least_api(host);
     let is_windows = world.hosts[host.0].windows.is_some();
     let os = if is_windows { "windows" } else { "linux" };

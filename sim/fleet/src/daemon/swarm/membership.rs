@@ -62,7 +62,7 @@ pub fn init(
             &mut world.rng,
             "ingress",
             "overlay",
-            Some("10.0.0.0/24"),
+            Some(&ingress_subnet(&settings)),
             now,
         )
     };
@@ -100,6 +100,16 @@ pub fn init(
     Ok((node_id, Duration::from_millis(700)))
 }
 
+/// Returns the first subnet of the address pool.
+fn ingress_subnet(settings: &Settings) -> String {
+    let pool = settings
+        .address_pools
+        .first()
+        .map_or("10.0.0.0", String::as_str);
+    let start = pool.split('/').next().unwrap_or(pool);
+    format!("{start}/{}", settings.subnet_size)
+}
+
 fn new_node(
     world: &mut World,
     host: HostId,
@@ -120,7 +130,7 @@ fn new_node(
         address,
         port,
         engine_labels: world.engine(host).settings.label_map(),
-        engine_version: world.build(&world.engine(host).version).version,
+        engine_version: world.build_on(host).version,
         joined: now,
         updated: now,
         version: 0,

@@ -131,12 +131,14 @@ pub(super) fn is_meant(package: &Package, word: &str) -> bool {
         true => package.version.clone(),
         false => format!("0:{plain}"),
     };
+    let (without_release, _) = with_epoch.rsplit_once('-').unwrap_or((&with_epoch, ""));
     let (name, architecture) = (&package.name, &package.architecture);
     let forms = [
         name.clone(),
         format!("{name}-{version}"),
         format!("{name}-{plain}"),
         format!("{name}-{with_epoch}"),
+        format!("{name}-{without_release}"),
         format!("{with_epoch}-{name}"),
     ];
     let fits = |form: &str| match word.contains(['*', '?', '[']) {

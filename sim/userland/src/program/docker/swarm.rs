@@ -355,7 +355,8 @@ fn change(settings: &mut Settings, flags: &Flags) -> Result<(), Failure> {
     }
     let pools = flags.all("default-addr-pool");
     if !pools.is_empty() {
-        settings.address_pools = pools;
+        let each = pools.iter().flat_map(|list| list.split(','));
+        settings.address_pools = each.map(str::to_owned).collect();
     }
     let numbers: [(&str, &mut dyn FnMut(u32)); 3] = [
         ("task-history-limit", &mut |number| {

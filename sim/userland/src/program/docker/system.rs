@@ -31,7 +31,9 @@ impl Docker<'_> {
     /// Returns the client's build information.
     fn build(&self) -> Build {
         let version = self.client_version();
-        self.invocation.world(|world| world.build(&version))
+        let host = self.host();
+        self.invocation
+            .world(|world| world.build(&version, world.engine(host).maker))
     }
 
     fn is_old(&self) -> bool {

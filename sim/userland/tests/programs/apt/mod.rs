@@ -1,5 +1,6 @@
 //! Tests apt on Debian and Ubuntu hosts.
 
+mod engines;
 mod place;
 
 use crate::testing::{bash, host_of};
