@@ -43,6 +43,7 @@ mod loops;
 mod maintenance;
 mod mke;
 mod msr;
+mod plain_swarm;
 mod plan;
 mod recordings;
 mod recovery;

@@ -409,6 +409,46 @@ fn generates_a_valid_json_schema() {
 }
 
 #[test]
+fn the_schema_and_the_loader_agree_about_the_kind() {
+    let validator = validator();
+    for (kind, host, spec, is_valid) in [
+        ("swarm", "", "", true),
+        (
+            "swarm",
+            "",
+            "mcr: {channel: stable-25.0, prune: true}",
+            true,
+        ),
+        ("swarm", "", "mcr: {packages: [docker-ce=5:27.3.1-1]}", true),
+        (
+            "swarm",
+            "",
+            "mcr: {packages: [docker-ce], channel: stable-25.0}",
+            false,
+        ),
+        ("swarm", "", "mcr: {prune: true}", false),
+        ("swarm", "", "mke: {version: 3.8.8}", false),
+        ("swarm", "", "msr: {version: 2.9.27}", false),
+        ("swarm", "imageDir: images", "", false),
+        ("mke", "", "mcr: {channel: stable-25.0}", false),
+        (
+            "mke",
+            "",
+            "mcr: {packages: [docker-ce]}, mke: {version: 3.8.8}",
+            false,
+        ),
+    ] {
+        let text = format!(
+            "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: {kind}\n\
+             spec: {{hosts: [{{role: manager, ssh: {{address: 10.0.0.1}}, {host}}}], {spec}}}\n"
+        );
+
+        assert_eq!(errors_at(&text, "spec").is_empty(), is_valid, "{text}");
+        assert_eq!(validator.is_valid(&as_json(&text)), is_valid, "{text}");
+    }
+}
+
+#[test]
 fn every_key_is_described() {
     for placed in all_keys() {
         let (path, key) = (placed.path(), placed.key);

@@ -9,7 +9,7 @@ use fleet::fault::{Fault, Trigger};
 use super::{manual, read};
 use crate::images::bundle::install_engine;
 use crate::site::{Site, assert_has, settle};
-use crate::{Given, run_words, shrink_images};
+use crate::{Given, plain_swarm, run_words, shrink_images};
 
 const PASSPHRASE: &str = "the-passphrase-of-the-reader";
 
@@ -136,6 +136,32 @@ async fn existing_cluster_is_adopted_and_taken_over() {
         step.line += " --config adopted.yaml";
     }
     reader.enter(&steps, &[0; 7]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn plain_swarm_is_installed_patched_restored_and_removed() {
+    let mut reader = Reader::of(plain_swarm::bare(
+        "debian-13",
+        &["m1", "m2", "m3", "w1"],
+        &[],
+    ));
+
+    reader.follow("swarm", "Install a swarm", &[3, 0, 0]).await;
+    reader
+        .follow("swarm", "Patch hosts and upgrade engines", &[0])
+        .await;
+    reader.follow("swarm", "Back up the swarm", &[0, 0]).await;
+    reader.back_up("--yes").await;
+    for name in ["m1", "m2", "m3"] {
+        reader.site.wipe(name).await;
+    }
+    reader
+        .follow("swarm", "Recover from a disaster", &[3, 0])
+        .await;
+    reader.site.assert_nodes("m1 m2 m3 w1").await;
+    reader.follow("swarm", "Remove the swarm", &[0]).await;
+
+    reader.site.on("m1", "! docker node ls").await;
 }
 
 #[tokio::test(start_paused = true)]

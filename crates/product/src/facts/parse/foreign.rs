@@ -60,3 +60,36 @@ pub(crate) fn without_channel(facts: &Facts) -> Option<ForeignEngine> {
     let foreign = facts.engine.foreign.clone();
     foreign.filter(|engine| matches!(engine, ForeignEngine::Snap | ForeignEngine::Unknown))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_channel_only_a_system_service_of_docker_is_accepted() {
+        let socket = "/run/user/1000/docker.sock";
+        let rootless = Some(ForeignEngine::Rootless(socket.to_owned()));
+        for (package, state, has_rootless, refused) in [
+            ("docker-ce", EngineState::Running, false, None),
+            ("docker-ce", EngineState::Running, true, None),
+            ("docker-ce", EngineState::Absent, true, rootless),
+            (
+                PODMAN,
+                EngineState::Absent,
+                false,
+                Some(ForeignEngine::Package(PODMAN)),
+            ),
+        ] {
+            let mut facts = Facts::default();
+            facts
+                .packages
+                .installed
+                .insert(package.to_owned(), "1".to_owned());
+            facts.engine.foreign = Some(ForeignEngine::Package(package));
+            facts.engine.state = state;
+            facts.engine.rootless_socket = has_rootless.then(|| socket.to_owned());
+
+            assert_eq!(without_channel(&facts), refused, "{package}");
+        }
+    }
+}
