@@ -208,7 +208,9 @@ impl Disk<'_> {
             let path = format!("{directory}/{part}");
             self.files.make_dirs(&path, 0o700, &self.who, self.now)?;
         }
-        self.write(&format!("{directory}/state.json"), b"[]\n")?;
+        // The real file lists the managers. Here it links the files with the state of the swarm.
+        let own = format!("[{{\"node_id\":\"{}\"}}]\n", node.id);
+        self.write(&format!("{directory}/state.json"), own.as_bytes())?;
         let with_port = |address: &str| match address.parse::<IpAddr>() {
             Ok(address) => SocketAddr::new(address, node.port).to_string(),
             Err(_) => address.to_owned(),

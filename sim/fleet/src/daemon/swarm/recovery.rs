@@ -129,8 +129,20 @@ pub(crate) fn has_lost_store(world: &World, host: HostId) -> bool {
 /// Restores a starting engine's membership from its files. The swarm keeps its latest state, because the
 /// files of simulated hosts contain only the node id.
 pub(crate) fn adopt(world: &mut World, host: HostId, now: Duration) {
+    adopt_from(world, host, "swarm/docker-state.json", now);
+}
+
+/// Lets an engine that is in no swarm use the files of a manager, as it does if it is forced. That needs no
+/// `docker-state.json`.
+pub fn adopt_unloaded(world: &mut World, host: HostId, now: Duration) {
+    if world.engine(host).membership.is_none() && disk(world, host, now).has("swarm/raft") {
+        adopt_from(world, host, "swarm/state.json", now);
+    }
+}
+
+fn adopt_from(world: &mut World, host: HostId, file: &str, now: Duration) {
     let found = disk(world, host, now);
-    let Ok(state) = found.read(&found.path("swarm/docker-state.json")) else {
+    let Ok(state) = found.read(&found.path(file)) else {
         return;
     };
     let state = String::from_utf8_lossy(&state);
@@ -142,10 +154,12 @@ pub(crate) fn adopt(world: &mut World, host: HostId, now: Duration) {
         return;
     };
     tasks::clear_host(world, host, swarm, now);
+    let version = world.build_on(host).version;
     let restored = world.swarm_mut(swarm);
     restored.nodes.append(&mut restored.erased_nodes);
     if let Some(node) = restored.nodes.get_mut(id) {
         (node.host, node.has_left) = (host, false);
+        version.clone_into(&mut node.engine_version);
     }
     world.engine_mut(host).membership = Some(Membership {
         swarm,

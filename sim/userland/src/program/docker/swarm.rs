@@ -60,12 +60,15 @@ impl Docker<'_> {
         change(&mut settings, &flags)?;
         let is_forced = flags.has("force-new-cluster");
         let (node, took) = self
-            .engine(
-                |world, host, now| match is_forced && world.engine(host).membership.is_some() {
+            .engine(|world, host, now| {
+                if is_forced {
+                    recovery::adopt_unloaded(world, host, now);
+                }
+                match is_forced && world.engine(host).membership.is_some() {
                     true => recovery::force_new_cluster(world, host, &request, now),
                     false => membership::init(world, host, &request, settings, now),
-                },
-            )
+                }
+            })
             .await?;
         let key = self.set_autolock(&flags).await?;
         self.invocation.sleep(took).await;
