@@ -16,7 +16,7 @@ impl BackupStore for NullStore {
         SecretString::from("rehearsed")
     }
 
-    async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>> {
+    async fn open(&self, origin: Origin, _: Details) -> io::Result<Box<dyn BackupWriter>> {
         Ok(Box::new(DiscardedBackup(origin)))
     }
 
@@ -42,8 +42,8 @@ impl BackupWriter for DiscardedBackup {
         Ok(SavedBackup {
             backup: StoredBackup {
                 file: "/dev/null".to_owned(),
+                parts: [(self.0.main, Details::new())].into(),
                 origin: self.0,
-                parts: [(Part::Mke, Details::new())].into(),
                 damage: None,
             },
             key_file: None,

@@ -22,7 +22,7 @@ fn read(path: &Path) -> Option<StoredBackup> {
     let mut backup = StoredBackup {
         file: path.display().to_string(),
         origin: named.clone(),
-        parts: [(Part::Mke, Details::new())].into(),
+        parts: [(named.main, Details::new())].into(),
         damage: None,
     };
     match Manifest::read(path) {
@@ -39,8 +39,9 @@ fn read(path: &Path) -> Option<StoredBackup> {
         Ok(None) => {}
         Err(error) => backup.damage = Some(format!("cannot read its manifest: {error}")),
     }
+    let main = backup.origin.main;
     let has_content = |part: &Part| {
-        part_file(path, *part)
+        part_file(path, main, *part)
             .metadata()
             .is_ok_and(|it| it.len() > 0)
     };

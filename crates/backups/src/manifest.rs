@@ -1,7 +1,8 @@
 //! The files of a backup, and the manifest that describes them.
 //!
-//! The file of MKE is named `<cluster name>-mke-<release>-<time>-<swarm id>.tar.gpg`. The names of
-//! the other files are derived from it, so a manifest contains no paths.
+//! The main file is named `<cluster name>-mke-<release>-<time>-<swarm id>.tar.gpg`, with `-swarm-` in
+//! place of `-mke-` for a plain swarm. The names of the other files are derived from it, so a manifest
+//! contains no paths.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -17,7 +18,6 @@ use sha2::{Digest as _, Sha256};
 
 use crate::held::Held;
 
-pub(crate) const FORMAT: u32 = 1;
 const MAX_MANIFEST_SIZE: usize = 1 << 20;
 /// File extension of backups. They are OpenPGP messages that `gpg --decrypt` can read.
 const EXTENSION: &str = ".tar.gpg";
@@ -38,6 +38,21 @@ pub(crate) struct Entry {
     pub(crate) details: Details,
 }
 
+/// Returns the format of a manifest. That of a plain swarm is newer, so that the releases before 0.7
+/// neither restore nor remove such a backup.
+pub(crate) fn format_of(main: Part) -> u32 {
+    if main == Part::Mke { 1 } else { 2 }
+}
+
+/// Returns the text before the release in the name of the main file.
+fn infix(main: Part) -> &'static str {
+    if main == Part::Mke {
+        "-mke-"
+    } else {
+        "-swarm-"
+    }
+}
+
 impl Manifest {
     /// Reads the manifest of a backup. Backups of older versions have none.
     pub(crate) fn read(backup: &Path) -> io::Result<Option<Self>> {
@@ -47,11 +62,20 @@ impl Manifest {
         }
         require_regular(&path)?;
         let text = textfile::read(&path, MAX_MANIFEST_SIZE)?;
-        let manifest: Self =
-            localfile::versioned(&text, "format", FORMAT).map_err(io::Error::other)?;
-        match manifest.parts.contains_key(&Part::Mke) {
+        let parse = |main: Part| {
+            let mut manifest: Self = localfile::versioned(&text, "format", format_of(main))?;
+            manifest.origin.main = main;
+            Ok::<_, String>(manifest)
+        };
+        let manifest = parse(Part::Swarm)
+            .or_else(|_| parse(Part::Mke))
+            .map_err(io::Error::other)?;
+        let main = manifest.origin.main;
+        match manifest.parts.contains_key(&main) {
             true => Ok(Some(manifest)),
-            false => Err(io::Error::other("it does not list the part `mke`")),
+            false => Err(io::Error::other(format!(
+                "it does not list the part {main}"
+            ))),
         }
     }
 
@@ -83,16 +107,20 @@ pub fn record_rename(backup: &Path, name: &str) -> io::Result<()> {
     manifest.write(backup)
 }
 
-/// Parses the name of the file of MKE.
+/// Parses the name of the main file.
 pub(crate) fn origin_of_file(backup: &Path) -> Option<Origin> {
     let stem = backup.file_name()?.to_str()?.strip_suffix(EXTENSION)?;
     let (rest, cluster) = stem.rsplit_once('-')?;
     let (rest, time) = rest.rsplit_once('-')?;
-    let (name, version) = rest.rsplit_once("-mke-")?;
+    // The name of the cluster may contain either infix, so the last one counts.
+    let split = |main: Part| Some((main, rest.rsplit_once(infix(main))?));
+    let splits = [Part::Mke, Part::Swarm].into_iter().filter_map(split);
+    let (main, (name, version)) = splits.max_by_key(|(_, (name, _))| name.len())?;
     let time = DateTime::strptime(TIME, time).ok()?;
     Some(Origin {
         name: name.to_owned(),
         cluster: cluster.to_owned(),
+        main,
         version: version.to_owned(),
         created: Offset::UTC.to_timestamp(time).ok()?.as_second(),
         ..Origin::default()
@@ -109,10 +137,13 @@ pub(crate) fn file_name(origin: &Origin) -> String {
     let time = Timestamp::from_second(origin.created).unwrap_or_default();
     let time = time.strftime(TIME);
     // Hosts report these fields, and must not choose the directory.
-    localfile::valid_name(&format!("{name}-mke-{version}-{time}-{cluster}{EXTENSION}"))
+    let infix = infix(origin.main);
+    localfile::valid_name(&format!(
+        "{name}{infix}{version}-{time}-{cluster}{EXTENSION}"
+    ))
 }
 
-/// Returns the file of MKE, given any file of a backup. The vendor's files may have any name.
+/// Returns the main file, given any file of a backup. The vendor's files may have any name.
 pub(crate) fn main_file(path: &Path) -> PathBuf {
     let ends = [".json", ".key", ".msr.gpg", ".swarm.gpg"];
     let main = ends.iter().find_map(|end| path.to_str()?.strip_suffix(end));
@@ -120,9 +151,10 @@ pub(crate) fn main_file(path: &Path) -> PathBuf {
     main.map_or(path, Path::new).to_owned()
 }
 
-pub(crate) fn part_file(backup: &Path, part: Part) -> PathBuf {
+pub(crate) fn part_file(backup: &Path, main: Part, part: Part) -> PathBuf {
     match part {
         Part::Mke => backup.to_owned(),
+        Part::Swarm if main == part => backup.to_owned(),
         Part::Msr => backup.with_added_extension("msr.gpg"),
         Part::Swarm => backup.with_added_extension("swarm.gpg"),
     }
@@ -159,6 +191,23 @@ pub(crate) fn checksum(file: Held) -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_kind_is_read_from_any_name() {
+        for name in ["shop", "launchpad-mke", "old-swarm", "a-swarm-mke-b"] {
+            for main in [Part::Mke, Part::Swarm] {
+                let origin = Origin {
+                    name: name.to_owned(),
+                    cluster: "ab1".to_owned(),
+                    main,
+                    version: "26.1.5".to_owned(),
+                    ..Origin::default()
+                };
+
+                assert_eq!(origin_of_file(Path::new(&file_name(&origin))), Some(origin));
+            }
+        }
+    }
 
     #[test]
     fn a_file_name_has_no_directory() {

@@ -19,8 +19,8 @@ pub fn remove(backup: &Path) -> io::Result<()> {
     if let Err(TryLockError::WouldBlock) = locked.try_lock() {
         return Err(io::Error::other("another run is using it"));
     }
-    // The backup is listed until the file of MKE is gone, so the next run finishes a partial removal.
-    let parts = [Part::Swarm, Part::Msr, Part::Mke].map(|part| part_file(backup, part));
+    // The backup is listed until its main file is gone, so the next run finishes a partial removal.
+    let parts = [Part::Swarm, Part::Msr, Part::Mke].map(|part| part_file(backup, Part::Mke, part));
     for file in parts
         .into_iter()
         .chain([manifest_file(backup), key_file(backup)])

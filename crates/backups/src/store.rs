@@ -18,7 +18,7 @@ use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::held::Held;
-use crate::manifest::{Entry, FORMAT, Manifest, checksum, file_name, key_file, part_file};
+use crate::manifest::{Entry, Manifest, checksum, file_name, format_of, key_file, part_file};
 use crate::openpgp::PassphraseKind;
 use crate::{openpgp, passphrase, proof, sys, verification};
 
@@ -67,7 +67,7 @@ pub fn open(
 fn obstacle(directory: &Path) -> Option<Obstacle> {
     let unusable = |message| Some(Obstacle::Directory(message));
     if directory.as_os_str().is_empty() {
-        return unusable("cannot find the home directory, which holds the MKE backups".to_owned());
+        return unusable("cannot find the home directory, which holds the backups".to_owned());
     }
     // Missing directories are created later, so check the nearest existing ancestor.
     let above = directory
@@ -116,13 +116,14 @@ impl BackupStore for DirectoryStore {
         self.passphrase.clone()
     }
 
-    async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>> {
+    async fn open(&self, origin: Origin, details: Details) -> io::Result<Box<dyn BackupWriter>> {
         if let Some(refusal) = &self.refusal {
             return Err(io::Error::other(refusal.clone()));
         }
         create_private_dirs(&self.directory).map_err(io::Error::other)?;
+        let main = origin.main;
         let mut manifest = Manifest {
-            format: FORMAT,
+            format: format_of(main),
             origin,
             parts: BTreeMap::new(),
         };
@@ -130,7 +131,7 @@ impl BackupStore for DirectoryStore {
         while self.path(&manifest).exists() || key_file(&self.path(&manifest)).exists() {
             manifest.origin.created += 1;
         }
-        self.begin(manifest, Part::Mke, Details::new())
+        self.begin(manifest, main, details)
     }
 
     async fn open_part(&self, part: Part, details: Details) -> io::Result<Box<dyn BackupWriter>> {
@@ -169,7 +170,11 @@ impl DirectoryStore {
         part: Part,
         details: Details,
     ) -> io::Result<Box<dyn BackupWriter>> {
-        let temporary = temp_file_beside(&part_file(&self.path(&manifest), part))?;
+        let temporary = temp_file_beside(&part_file(
+            &self.path(&manifest),
+            manifest.origin.main,
+            part,
+        ))?;
         let file = temporary.reopen()?;
         let (input, encryption) = if part == Part::Mke {
             // The vendor's tool has encrypted it.
@@ -255,6 +260,7 @@ impl Pending {
             temporary,
         } = self;
         let backup = store.path(&manifest);
+        let file = part_file(&backup, manifest.origin.main, part);
         temporary.as_file().sync_all()?;
         let written = Held::open(temporary.path())?;
         let sha256 = checksum(written.clone())?;
@@ -269,13 +275,13 @@ impl Pending {
                 .persist_noclobber(&backup)
                 .or_else(|failed| rename_if_absent(failed.file, &backup))?,
             // A step that is repeated replaces its part.
-            false => temporary.persist(part_file(&backup, part))?,
+            false => temporary.persist(&file)?,
         };
         let replaced = manifest.parts.insert(part, Entry { sha256, details });
         if let Err(error) = manifest.write(&backup) {
             // A part that the manifest does not list would fail the verification of the others.
             if !is_new && replaced.is_none() {
-                localfile::private::remove(&part_file(&backup, part));
+                localfile::private::remove(&file);
             }
             return Err(error);
         }
@@ -331,7 +337,7 @@ mod tests {
                 refusal: None,
                 kept: Arc::default(),
             };
-            let writer = store.open(Origin::default()).await.unwrap();
+            let writer = store.open(Origin::default(), Details::new()).await.unwrap();
             files.push(PathBuf::from(writer.keep().await.unwrap().backup.file));
         }
 
@@ -352,13 +358,13 @@ mod tests {
                 Timestamp::UNIX_EPOCH,
             )
             .store;
-            let mke = store.open(Origin::default()).await.unwrap();
+            let mke = store.open(Origin::default(), Details::new()).await.unwrap();
             let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
 
             let swarm = store.open_part(Part::Swarm, Details::new()).await.unwrap();
             swarm.keep().await.unwrap();
 
-            let written = std::fs::read(part_file(&backup, Part::Swarm)).unwrap();
+            let written = std::fs::read(part_file(&backup, Part::Mke, Part::Swarm)).unwrap();
             assert_eq!(written[COUNT], count);
         }
     }
@@ -373,7 +379,7 @@ mod tests {
             Timestamp::UNIX_EPOCH,
         )
         .store;
-        let mke = store.open(Origin::default()).await.unwrap();
+        let mke = store.open(Origin::default(), Details::new()).await.unwrap();
         let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
         let manifest = crate::manifest::manifest_file(&backup);
         std::fs::remove_file(&manifest).unwrap();
@@ -382,7 +388,7 @@ mod tests {
         let msr = store.open_part(Part::Msr, Details::new()).await.unwrap();
 
         assert!(msr.keep().await.is_err());
-        assert!(backup.exists() && !part_file(&backup, Part::Msr).exists());
+        assert!(backup.exists() && !part_file(&backup, Part::Mke, Part::Msr).exists());
     }
 
     #[test]
@@ -411,7 +417,7 @@ mod tests {
         )
         .store;
 
-        let writer = store.open(Origin::default()).await.unwrap();
+        let writer = store.open(Origin::default(), Details::new()).await.unwrap();
         let saved = writer.keep().await.unwrap();
 
         assert_ne!(PathBuf::from(saved.key_file.unwrap()), left);
@@ -428,7 +434,11 @@ mod tests {
         )
         .store;
 
-        let error = store.open(Origin::default()).await.err().unwrap();
+        let error = store
+            .open(Origin::default(), Details::new())
+            .await
+            .err()
+            .unwrap();
 
         assert_eq!(error.to_string(), "missing");
     }

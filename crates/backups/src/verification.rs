@@ -27,8 +27,9 @@ pub struct Unusable {
 
 /// A backup that has passed the checks that need no passphrase.
 pub struct Checked {
-    /// The file of MKE.
+    /// The file of the main part.
     pub backup: PathBuf,
+    main: Part,
     manifest: Option<Manifest>,
     files: BTreeMap<Part, File>,
 }
@@ -42,13 +43,17 @@ impl Checked {
     /// Opens the files, and checks the checksums. `path` is any file of the backup.
     pub fn of(path: &Path) -> Result<Self, Unusable> {
         let backup = main_file(path);
-        let mke = File::open(&backup)?;
+        let first = File::open(&backup)?;
         let manifest = Manifest::read(&backup);
         let manifest = manifest.map_err(|error| unusable(&manifest_file(&backup), error))?;
-        let mut files = BTreeMap::from([(Part::Mke, mke)]);
+        let listed = manifest.as_ref().map(|manifest| manifest.origin.main);
+        let main = listed
+            .or_else(|| Some(origin_of_file(&backup)?.main))
+            .unwrap_or(Part::Mke);
+        let mut files = BTreeMap::from([(main, first)]);
         for (part, entry) in manifest.iter().flat_map(|manifest| &manifest.parts) {
-            let path = part_file(&backup, *part);
-            if *part != Part::Mke {
+            let path = part_file(&backup, main, *part);
+            if *part != main {
                 files.insert(*part, File::open(&path)?);
             }
             let found = checksum(files[part].held.clone());
@@ -58,6 +63,7 @@ impl Checked {
         }
         Ok(Self {
             backup,
+            main,
             manifest,
             files,
         })
@@ -80,20 +86,18 @@ impl Checked {
         }
         let Self {
             backup,
+            main,
             manifest,
             files,
         } = self;
         let described = manifest.map(|manifest| manifest.describe(&backup));
         let (origin, mut parts) = match described {
             Some(described) => (Some(described.origin), described.parts),
-            None => (
-                origin_of_file(&backup),
-                [(Part::Mke, Details::new())].into(),
-            ),
+            None => (origin_of_file(&backup), [(main, Details::new())].into()),
         };
         let (mut unproved, mut is_opaque) = (BTreeMap::new(), false);
         for (part, details) in &mut parts {
-            let (file, path) = (&files[part], part_file(&backup, *part));
+            let (file, path) = (&files[part], part_file(&backup, main, *part));
             // The checksum shows that such a file is what the vendor's tool has written.
             let is_known = details.contains_key(UNPROVED);
             let passphrase = passphrase.as_ref().filter(|_| file.is_encrypted);
@@ -116,10 +120,12 @@ impl Checked {
             }
         }
         let is_unlisted =
-            |part: &Part| !parts.contains_key(part) && part_file(&backup, *part).exists();
+            |part: &Part| !parts.contains_key(part) && part_file(&backup, main, *part).exists();
         Ok(Some(VerifiedBackup {
             file: backup.display().to_string(),
-            version: origin.as_ref().map(|origin| origin.version.clone()),
+            version: origin
+                .as_ref()
+                .and_then(|origin| origin.mke_version().cloned()),
             origin,
             unlisted_parts: [Part::Msr, Part::Swarm]
                 .into_iter()

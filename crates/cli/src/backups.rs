@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use backups::{Checked, Unusable};
-use config::Config;
+use config::{Config, Suggest};
 use product::archive::stored_backup::{MSR_VERSION, Part, StoredBackup};
 use product::backup::store::{Backups, VerifiedBackup};
 use product::catalogue::Catalogue;
@@ -74,7 +74,9 @@ pub(crate) async fn unlocked(
     (config, options): (&Config, &BackupOptions),
     backups: Option<&Backups>,
 ) -> Result<BTreeSet<String>, CliError> {
-    let Some(backups) = backups.filter(|backups| !backups.stored.is_empty()) else {
+    let Some(backups) =
+        backups.filter(|backups| !backups.stored.is_empty() && config.mke.is_some())
+    else {
         return Ok(BTreeSet::new());
     };
     // A passphrase that cannot be read is reported if the run needs it.
@@ -159,6 +161,18 @@ pub(crate) fn from_drill(config: &Config, backup: &VerifiedBackup) -> Option<Cli
     })
 }
 
+/// Returns the error for the backup of a plain swarm if the configuration has MKE, and the reverse.
+fn of_other_kind(config: &Config, backup: &VerifiedBackup) -> Option<CliError> {
+    (backup.main() != Part::main_of(config.stack())).then(|| {
+        let (file, kind) = (&backup.file, &config.kind);
+        let list = config.command_line(Suggest::ListBackups);
+        CliError::Prepare(format!(
+            "the backup `{file}` is not of a cluster with `kind: {kind}`"
+        ))
+        .hint(format!("use one of this cluster's backups: `{list}`"))
+    })
+}
+
 /// Opens the backup whose `parts` a run restores.
 pub(crate) async fn open_source(
     world: &mut World,
@@ -168,7 +182,7 @@ pub(crate) async fn open_source(
 ) -> Result<VerifiedBackup, CliError> {
     let file = locate(world, config, options, file);
     let mut backup = verify(world, &file, (&config.backup, options)).await?;
-    if let Some(error) = from_drill(config, &backup) {
+    if let Some(error) = from_drill(config, &backup).or_else(|| of_other_kind(config, &backup)) {
         return Err(error);
     }
     match unproved(&backup, parts) {

@@ -50,6 +50,7 @@ pub enum Effect {
     ReplacesMsr,
     RestoresMke,
     RestoresMsr,
+    RestoresSwarm,
 }
 
 /// Access that a step requires. It is tested before the first change.

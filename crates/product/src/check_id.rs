@@ -197,6 +197,7 @@ checks! {
     EmptyInstall "empty-install" Skippable Run "an empty MKE or MSR would replace one that has backups, and `spec.cluster.protect` is set"
     EarlierBackups "earlier-backups" Required Run "MKE or MSR was installed empty, and backups of an earlier one exist"
     RestoreTarget "restore-target" Required Run "the hosts do not match the backup"
+    RestoreEngine "restore-engine" Skippable Run "a plain swarm would be restored on an older engine"
     UnfinishedRestore "unfinished-restore" Required Run "a restore has not finished"
     UnfinishedRecovery "unfinished-recovery" Skippable Run "a new swarm was forced, and MKE has not come back since"
     LostManagers "lost-managers" Required Run "`--lost` does not match the swarm, or a manager that it names still runs"

@@ -14,11 +14,11 @@
 //! |---|---|---|
 //! | [`check_id`] | all | the ids of all checks, and which of them can be skipped |
 //! | [`tool`] | MKE | the vendor's installers, names and messages |
-//! | [`archive`] | MKE | file formats: image archives, offline bundles, manifests of backups |
+//! | [`archive`] | all | file formats: image archives, offline bundles, manifests of backups |
 //! | [`facts`] | all | the observed state of one host, and the parser of the discovery script |
 //! | [`run`] | all | the immutable context of a run, connections, and the run lock |
 //! | [`server_certificate`] | MKE | checks the certificates of MKE and MSR: chain, names, key and dates |
-//! | [`catalogue`] | MKE | whose backup this is, which one is used, and which may be removed |
+//! | [`catalogue`] | all | whose backup this is, which one is used, and which may be removed |
 //! | [`discovery`] | all | reads the facts of hosts |
 //! | [`ports`] | all | tests the ports between hosts |
 //! | [`host`] | all | the operating system: checks, preparation, hooks, reboots, cleanup |
@@ -27,7 +27,7 @@
 //! | [`engine`] | all | the engine of one host: install, settings, removal |
 //! | [`swarm`] | all | membership, labels and health of the swarm |
 //! | [`mke`] | MKE | MKE: API, certificates, install, upgrade, removal |
-//! | [`backup`] | MKE | backups of MKE, and the interface of the backup store |
+//! | [`backup`] | all | backups, and the interface of the backup store |
 //! | [`client_bundle`] | MKE | client bundles and kubeconfig files |
 //! | [`msr`] | MKE | MSR: replicas, install, upgrade, repair, removal |
 //! | `kubernetes` | MKE | the client for the Kubernetes API |
@@ -37,7 +37,7 @@
 //! | [`maintenance`] | all | rolling restarts and upgrades, and the removal of nodes |
 //! | `diagnosis` | all | the finding for each situation and standing, and the table of checks |
 //! | `recovery` | all | recovers a swarm that has lost its majority |
-//! | `restore` | MKE | restores backups |
+//! | `restore` | all | restores backups |
 //! | [`offline_bundle`] | MKE | collects and validates offline bundles |
 //! | [`support_bundle`] | all | collects logs |
 //! | `safety` | all | the rules that every step is checked against |

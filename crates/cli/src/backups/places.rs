@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use config::Config;
-use product::archive::stored_backup::{Searched, StoredBackup};
+use product::archive::stored_backup::{Part, Searched, StoredBackup};
 
 use crate::options::BackupOptions;
 use crate::state::{State, owns_backup};
@@ -42,11 +42,13 @@ pub(super) fn directories(world: &World, config: &Config, options: &BackupOption
     [vec![own], others].concat()
 }
 
-/// Lists the backups in [`directories`] that can count for a configuration, newest first.
+/// Lists the backups in [`directories`] that can count for a configuration, newest first. Those of the
+/// other kind of cluster never do.
 pub(super) fn stored(config: &Config, directories: &[PathBuf]) -> Vec<StoredBackup> {
     let own = directories.first().cloned().unwrap_or_default();
     let mut found = backups::list(directories);
-    found.retain(|backup| owns_backup(config, &own, backup));
+    let main = Part::main_of(config.stack());
+    found.retain(|backup| backup.origin.main == main && owns_backup(config, &own, backup));
     found
 }
 

@@ -1,4 +1,4 @@
-//! `launchpad backup`: streams a backup of MKE to this machine.
+//! `launchpad backup`: streams a backup to this machine.
 
 mod stored;
 
@@ -34,7 +34,7 @@ pub(crate) struct BackupArguments {
     /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Include the state of the swarm; this stops the engine of one manager for a moment
+    /// Include the state of the swarm; this stops the engine of one manager for a moment (implied by `kind: swarm`)
     #[arg(long)]
     pub(crate) swarm: bool,
     /// Skip the confirmation of `--swarm`; required without a terminal
@@ -96,14 +96,14 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
 
 async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Backups).await?;
-    configuration::require(
-        &config,
-        Stack::Mke,
-        "backup",
-        "follow \"Back up the swarm\" in Docker's administration guide",
+    let stack = config.stack();
+    let with_swarm = arguments.swarm || !stack.has(Stack::Mke);
+    let asks = with_swarm && !arguments.dry_run && !arguments.yes;
+    let confirm_policy = consent::required(
+        world,
+        asks,
+        "a backup of the swarm stops the engine of a manager",
     )?;
-    let asks = arguments.swarm && !arguments.dry_run && !arguments.yes;
-    let confirm_policy = consent::required(world, asks, "`--swarm` stops the engine of a manager")?;
     let (mode, prompt) = match arguments.dry_run {
         true => (Mode::Plan, Prompt::Never),
         false => (Mode::Run, Prompt::Allowed),
@@ -128,13 +128,13 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
 
     let has_choice = config.managers().count() > 1;
     request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
-    let phases = |connecting| backup(connecting, backups.clone(), arguments.swarm);
+    let phases = |connecting| backup(stack, connecting, backups.clone(), with_swarm);
     let finished = session::run(world, &request, config, phases).await?;
     let hosts = &finished.report.hosts;
     if finished.report.ending == Ending::Planned {
         outcome::print_plan(world, &finished, &arguments.print)?;
         if let Some(retention) = &retention {
-            retention.preview(world, hosts, arguments.swarm);
+            retention.preview(world, hosts, with_swarm);
         }
     }
     for SavedBackup { backup: kept, .. } in backups.store.kept() {
@@ -169,7 +169,11 @@ fn contents(backup: &StoredBackup, config: &Config) -> String {
         (Part::Swarm, "the swarm's services, configs and secrets"),
     ];
     let names = |is_included: bool| {
-        let relevant = all.iter().filter(|(part, _)| has_msr || *part != Part::Msr);
+        let relevant = all.iter().filter(|(part, _)| match part {
+            Part::Mke => config.mke.is_some(),
+            Part::Msr => has_msr,
+            Part::Swarm => true,
+        });
         let chosen = relevant.filter(|(part, _)| backup.has(*part) == is_included);
         chosen.map(|(_, name)| *name).collect::<Vec<_>>()
     };

@@ -1,4 +1,4 @@
-//! `launchpad restore`: replaces MKE or MSR with a backup, in the same swarm or on new hosts.
+//! `launchpad restore`: restores a plain swarm on new hosts, or MKE or MSR on any.
 
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ pub(crate) struct RestoreArguments {
     /// Path of a backup, or a name that `backup list` shows
     #[arg(value_name = "BACKUP")]
     pub(crate) file: PathBuf,
-    /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm`
+    /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm` (implied by `kind: swarm`)
     #[arg(long)]
     pub(crate) swarm: bool,
     /// Also restore the MSR metadata, after MKE; volumes with images are kept
@@ -74,16 +74,19 @@ pub(crate) struct RecoveryOptions {
 pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Result<u8, CliError> {
     let options = &arguments.options;
     let config = configuration::load(world, &options.cluster, Reads::Everything).await?;
-    configuration::require(
-        &config,
-        Stack::Mke,
-        "restore",
-        "follow \"Back up the swarm\" in Docker's administration guide",
-    )?;
+    let flags = [
+        ("--msr", arguments.msr),
+        ("--only-msr", arguments.only_msr),
+        ("--mke-version", arguments.source.mke_version.is_some()),
+    ];
+    for (flag, _) in flags.into_iter().filter(|(_, is_given)| *is_given) {
+        configuration::require(&config, Stack::Mke, flag, "omit it")?;
+    }
+    let stack = config.stack();
     let mut request = request(world, "restore", options)?;
     let job = RestoreJob {
-        swarm: arguments.swarm,
-        mke: !arguments.only_msr,
+        swarm: arguments.swarm || !stack.has(Stack::Mke),
+        mke: !arguments.only_msr && stack.has(Stack::Mke),
         msr: arguments.msr || arguments.only_msr,
         allows_foreign: arguments.source.allow_foreign,
         skips_backup: arguments.no_backup,
@@ -107,7 +110,6 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     request.inputs.job = Job::Restore(job);
     request.inputs.bundle = bundle::open(world, &config, options.bundle.as_deref()).await?;
     let current = (!job.skips_backup).then(|| store.clone());
-    let stack = config.stack();
     let phases = |connecting| restore(stack, connecting, backup.clone(), current, job);
     let finished = session::run(world, &request, config, phases).await?;
     match finished.report.ending {

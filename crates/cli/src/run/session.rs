@@ -331,8 +331,9 @@ fn save_generated_password(world: &mut World, run: &Run) {
 /// Prints the paths of the saved backups and their key files.
 fn print_backups(world: &mut World, backups: &Backups) {
     for SavedBackup { backup, key_file } in backups.store.kept() {
-        let (version, file) = (backup.origin.version, backup.file);
-        world.inform(&format!("The backup of MKE {version} is in `{file}`"));
+        let version = backup.origin.mke_version();
+        let subject = version.map_or("the swarm".to_owned(), |version| format!("MKE {version}"));
+        world.inform(&format!("The backup of {subject} is in `{}`", backup.file));
         if let Some(key_file) = key_file {
             world.say(&format!(
                 "Its passphrase was generated and is in `{key_file}`: store it separately from the \

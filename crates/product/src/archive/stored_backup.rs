@@ -4,15 +4,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use config::Stack;
 use serde::{Deserialize, Serialize};
 
-/// One file of a backup. Every backup has the part `Mke`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// One file of a backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Part {
+    #[default]
     Mke,
     Msr,
     Swarm,
+}
+
+impl Part {
+    /// Returns the part that every backup of such a cluster has, and whose file names the backup.
+    pub fn main_of(stack: Stack) -> Self {
+        if stack.has(Stack::Mke) {
+            Self::Mke
+        } else {
+            Self::Swarm
+        }
+    }
 }
 
 impl fmt::Display for Part {
@@ -38,21 +51,28 @@ pub const MSR_HOSTNAME: &str = "hostname";
 pub const MSR_STORAGE: &str = "storage";
 /// The detail of the part `Swarm` that holds the manager's address. A restore needs the same one.
 pub const SWARM_ADDRESS: &str = "address";
-/// The detail of the part `Swarm` that holds the engine version. A restore needs the same one.
+/// The detail of the part `Swarm` that holds the engine version.
 pub const SWARM_ENGINE: &str = "engine";
+/// The detail of the part `Swarm` that holds the address pools, separated by commas. Absent for the default.
+pub const SWARM_POOLS: &str = "pools";
+/// The detail of the part `Swarm` that holds the prefix length of the networks from those pools.
+pub const SWARM_SUBNET_SIZE: &str = "subnet_size";
 /// The detail of the part `Swarm` that holds the expiry of the node's certificate, in Unix seconds.
 pub const SWARM_EXPIRES: &str = "expires";
 /// The detail of any part that says why launchpad could not read it when it was made.
 pub const UNPROVED: &str = "unproved";
 
-/// What was backed up, when and why. Older manifests and file names give only the first four fields.
+/// What was backed up, when and why. Older manifests and file names give only the first five fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
     /// The name that the cluster has recorded, or else its `metadata.name`.
     pub name: String,
     /// The swarm id.
     pub cluster: String,
-    /// The MKE release.
+    /// See [`Part::main_of`]. It is not stored, because it follows from the parts.
+    #[serde(skip)]
+    pub main: Part,
+    /// The release of MKE, or of the engine if the main part is the swarm.
     pub version: String,
     /// Unix seconds.
     pub created: i64,
@@ -84,6 +104,11 @@ impl Origin {
     /// Returns the latest known name of the cluster.
     pub fn current_name(&self) -> &str {
         self.renamed_to.as_deref().unwrap_or(&self.name)
+    }
+
+    /// Returns the release of MKE, unless this is the backup of a plain swarm.
+    pub fn mke_version(&self) -> Option<&String> {
+        (self.main == Part::Mke).then_some(&self.version)
     }
 
     /// Returns the id of the swarm, and of all swarms whose MKE it has inherited.
@@ -126,7 +151,7 @@ pub enum Condition {
 pub struct Lineage {
     /// The number of changes. If the labels of two nodes differ, the higher one counts.
     pub revision: u64,
-    /// The generation of MKE in its swarm. Each restore and each further install begins a new one.
+    /// The generation of MKE in its swarm, or that of a plain swarm. Each restore and each further install begins a new one.
     pub mke: u64,
     /// The generation of MSR. Each further install begins a new one, and a restore returns to that
     /// of the backup.
@@ -151,7 +176,7 @@ pub struct Ancestor {
 /// A backup that launchpad has made, as its name and its manifest describe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredBackup {
-    /// The path of the part `Mke`.
+    /// The path of the main part.
     pub file: String,
     pub origin: Origin,
     pub parts: BTreeMap<Part, Details>,
@@ -181,6 +206,8 @@ impl StoredBackup {
 
     /// Returns when the part `Swarm` can no longer be restored, in Unix seconds.
     pub fn swarm_expires(&self) -> Option<i64> {
+        // The restore of a plain swarm renews the certificate.
+        self.origin.mke_version()?;
         self.detail(Part::Swarm, SWARM_EXPIRES)?.parse().ok()
     }
 

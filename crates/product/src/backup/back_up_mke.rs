@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::archive::stored_backup::{MSR_VERSION, Part, Reason, StoredBackup, UNPROVED};
 use crate::backup::image;
 use crate::backup::origin::origin;
-use crate::backup::store::{Backups, Obstacle};
+use crate::backup::store::Backups;
 use crate::backup::stream::take;
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
@@ -196,26 +196,7 @@ impl BackUpMke {
             Reason::Upgrade => ", or pass `--no-backup`",
             Reason::Requested | Reason::Replaced | Reason::Salvaged => "",
         };
-        Some(match backups.obstacle.as_ref()? {
-            Obstacle::Directory(message) => {
-                let hint = format!("choose another directory with `--backup-dir`{or_skip}");
-                CheckId::BackupDirectory.error(None, message, hint)
-            }
-            Obstacle::Space(message) => {
-                let hint = "free disk space there, or choose another directory with `--backup-dir`";
-                CheckId::BackupDirectory.warning(None, message, hint)
-            }
-            // The reviewer of a plan need not have the passphrase.
-            Obstacle::Passphrase(message) if hosts.run.inputs.is_dry_run => {
-                let hint = "the run itself needs that file, or `--passphrase-file`";
-                CheckId::BackupPassphrase.warning(None, message, hint)
-            }
-            Obstacle::Passphrase(message) => {
-                let hint =
-                    format!("provide that file, or name another with `--passphrase-file`{or_skip}");
-                CheckId::BackupPassphrase.error(None, message, hint)
-            }
-        })
+        backups.finding(&hosts.run, or_skip)
     }
 
     /// Backs up a release of MKE, on the manager `chosen` if it has or can get the installer.

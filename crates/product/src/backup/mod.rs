@@ -1,4 +1,4 @@
-//! Backups of MKE: the phase that creates one, streaming from a manager, the completeness check,
+//! Backups: the phases that create one, streaming from a manager, the completeness check,
 //! and the storage interface.
 
 pub mod back_up_mke;

@@ -1,15 +1,16 @@
 //! Describes the cluster for the manifest of a new backup.
 
+use config::Stack;
 use phase::Known;
 
-use crate::archive::stored_backup::{Condition, Origin, Reason};
+use crate::archive::stored_backup::{Condition, Origin, Part, Reason};
 use crate::backup::image::healthy_managers;
 use crate::catalogue::{Catalogue, lineage};
 use crate::mke::upgrade_mke;
 use crate::run::Hosts;
 use crate::swarm::cluster_name;
 
-/// Returns the origin of a backup of MKE `version` that is made now.
+/// Returns the origin of a backup that is made now, of this `version` of its main part.
 pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
     let (run, cluster) = (&hosts.run, &hosts.cluster);
     let managers = cluster.nodes.iter().filter(|(_, node)| node.is_manager());
@@ -25,6 +26,7 @@ pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
     Origin {
         name: name.to_owned(),
         cluster: swarm.map_or("unknown", String::as_str).to_owned(),
+        main: Part::main_of(run.config.stack()),
         version: version.to_owned(),
         created: run.clock.now() as i64,
         renamed_to: None,
@@ -39,7 +41,8 @@ pub fn origin(hosts: &Hosts, version: &str, reason: Reason) -> Origin {
 }
 
 fn condition(hosts: &Hosts) -> Condition {
-    if healthy_managers(hosts).is_empty() || hosts.cluster.situation.has_unfinished_restore() {
+    let is_down = hosts.run.has(Stack::Mke) && healthy_managers(hosts).is_empty();
+    if is_down || hosts.cluster.situation.has_unfinished_restore() {
         Condition::Unhealthy
     } else if hosts.cluster.is_mixed || !upgrade_mke::held(hosts).is_empty() {
         Condition::Upgrading

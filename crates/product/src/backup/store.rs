@@ -6,20 +6,23 @@ use std::io;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use phase::Finding;
 use secrecy::SecretString;
 
 use crate::archive::stored_backup::{Details, Origin, Part, Searched, StoredBackup, file_name};
 use crate::catalogue::lineage::RESTORED_FROM;
+use crate::check_id::CheckId;
 use crate::run::Run;
 use crate::run::marker::Marker;
+use crate::swarm::pool_flags;
 
 #[async_trait]
 pub trait BackupStore: Send + Sync {
     /// Returns the passphrase for this run's backups.
     fn passphrase(&self) -> SecretString;
 
-    /// Starts writing a backup. The time in `origin` is moved on if its name is taken.
-    async fn open(&self, origin: Origin) -> io::Result<Box<dyn BackupWriter>>;
+    /// Starts writing the main part of a backup. The time in `origin` is moved on if its name is taken.
+    async fn open(&self, origin: Origin, details: Details) -> io::Result<Box<dyn BackupWriter>>;
 
     /// Adds a part to the backup that this run has just made with `open`. The writer encrypts the
     /// data, and the manifest records the details.
@@ -48,7 +51,7 @@ pub struct SavedBackup {
 /// A backup whose files are open, and were read to their ends.
 #[derive(Debug, Clone)]
 pub struct VerifiedBackup {
-    /// The file of the part `Mke`.
+    /// The file of the main part.
     pub file: String,
     /// `None` for a backup that launchpad has not made.
     pub origin: Option<Origin>,
@@ -66,6 +69,19 @@ impl VerifiedBackup {
     /// Returns a detail of a part, if the backup has both.
     pub fn detail(&self, part: Part, key: &str) -> Option<&str> {
         Some(self.parts.get(&part)?.get(key)?)
+    }
+
+    /// Returns the flags of `docker swarm init` for the address pool, if the manifest has one.
+    pub(crate) fn pool_flags(&self) -> Vec<String> {
+        self.parts
+            .get(&Part::Swarm)
+            .map(pool_flags::flags)
+            .unwrap_or_default()
+    }
+
+    /// Returns the main part, which shows the kind of the cluster.
+    pub fn main(&self) -> Part {
+        self.origin.as_ref().map_or(Part::Mke, |origin| origin.main)
     }
 
     /// Returns the id of the swarm that was backed up.
@@ -116,6 +132,32 @@ pub struct Backups {
     /// The directories of `stored`. `None` if there are none, as in a rehearsal.
     pub searched: Option<Searched>,
     pub obstacle: Option<Obstacle>,
+}
+
+impl Backups {
+    /// Reports the obstacle. `or_skip` ends the hints of errors.
+    pub(super) fn finding(&self, run: &Run, or_skip: &str) -> Option<Finding> {
+        Some(match self.obstacle.as_ref()? {
+            Obstacle::Directory(message) => {
+                let hint = format!("choose another directory with `--backup-dir`{or_skip}");
+                CheckId::BackupDirectory.error(None, message, hint)
+            }
+            Obstacle::Space(message) => {
+                let hint = "free disk space there, or choose another directory with `--backup-dir`";
+                CheckId::BackupDirectory.warning(None, message, hint)
+            }
+            // The reviewer of a plan need not have the passphrase.
+            Obstacle::Passphrase(message) if run.inputs.is_dry_run => {
+                let hint = "the run itself needs that file, or `--passphrase-file`";
+                CheckId::BackupPassphrase.warning(None, message, hint)
+            }
+            Obstacle::Passphrase(message) => {
+                let hint =
+                    format!("provide that file, or name another with `--passphrase-file`{or_skip}");
+                CheckId::BackupPassphrase.error(None, message, hint)
+            }
+        })
+    }
 }
 
 /// What stands in the way of a new backup.

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use phase::{Context, Failure, HostId};
 use rig::command::{Command, Effect};
 
-use crate::archive::stored_backup::Origin;
+use crate::archive::stored_backup::{Details, Origin};
 use crate::backup::check::BackupCheck;
 use crate::backup::store::{BackupStore, BackupWriter, SavedBackup};
 use crate::installer::log::parse_line;
@@ -27,7 +27,10 @@ pub(crate) async fn take(
     selinux: bool,
     store: &dyn BackupStore,
 ) -> Result<SavedBackup, Failure> {
-    let draft = store.open(origin).await.map_err(cannot_write)?;
+    let draft = store
+        .open(origin, Details::new())
+        .await
+        .map_err(cannot_write)?;
     // The tool needs access to the engine's socket, which SELinux would deny.
     let option = if selinux {
         "--security-opt=label=disable"

@@ -1,4 +1,4 @@
-//! Adds the state of the swarm to a backup, following
+//! Backs up the state of the swarm, alone or as a part of a backup of MKE, following
 //! <https://docs.mirantis.com/mke/current/ops/disaster-recovery/back-up-swarm.html>. The engine of
 //! one manager is stopped meanwhile, so that its files do not change.
 
@@ -6,26 +6,34 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::{Stack, Suggest, Version};
 use phase::step::REQUESTED;
-use phase::{Cleanup, Context, Disruption, Failure, HostId, Known, Phase, Plan, Scope, Step};
+use phase::{
+    Check, Cleanup, Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step,
+};
 use rig::command::{Command, Effect};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde::Serialize;
 
-use crate::archive::stored_backup::{Details, Part, SWARM_ADDRESS, SWARM_ENGINE};
+use crate::archive::stored_backup::{Details, Part, Reason, SWARM_ADDRESS, SWARM_ENGINE};
 use crate::backup::back_up_mke::warn_if_unproved;
+use crate::backup::origin::origin;
 use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
+use crate::check_id::CheckId;
 use crate::engine::restart::{start, wait_until_ready};
 use crate::facts::{Certificate, Facts, UnitState};
+use crate::host::checks::privilege;
 use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
-use crate::swarm::health;
+use crate::swarm::majority::stale_copy;
+use crate::swarm::{cluster_name, health, pool_flags};
 
 const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
 const FAILED: &str = "cannot back up the swarm";
 
+#[derive(Clone)]
 pub(crate) struct BackUpSwarm(pub(crate) Backups);
 
 #[derive(Debug, Serialize)]
@@ -65,8 +73,9 @@ impl Phase<ClusterDomain> for BackUpSwarm {
                 // A majority may depend on the healthy managers.
                 facts.mke_health(),
                 facts.probed.fragile_services,
-                facts.restart_order(),
+                // An election pauses only the API, and for a shorter time than a database is down.
                 facts.probed.sole_services,
+                facts.restart_order(),
             )
         });
         let steps = chosen.map(|(id, _)| {
@@ -96,7 +105,16 @@ impl Phase<ClusterDomain> for BackUpSwarm {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &hosts[step.host].facts);
-        let opened = self.0.store.open_part(Part::Swarm, details(cx, id, facts));
+        let (store, details) = (&self.0.store, details(cx, id, facts));
+        let opened = if cx.run.has(Stack::Mke) {
+            store.open_part(Part::Swarm, details)
+        } else {
+            let engine = facts
+                .engine_version()
+                .and_then(|text| Version::parse(text).ok());
+            let release = engine.map_or("unknown".to_owned(), |it| it.release().to_string());
+            store.open(origin(hosts, &release, Reason::Requested), details)
+        };
         let mut part = opened.await.map_err(cannot_write)?;
         let command = Command::script(BACK_UP, Effect::Change)
             .arg(facts.engine_data())
@@ -131,6 +149,35 @@ impl Phase<ClusterDomain> for BackUpSwarm {
     }
 }
 
+/// Checks that the backup of a plain swarm can be created and stored.
+impl Check<ClusterDomain> for BackUpSwarm {
+    fn id(&self) -> &'static str {
+        "validate-backup"
+    }
+
+    fn title(&self) -> &'static str {
+        "Validate backup"
+    }
+
+    fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let managers = hosts.facts().filter(|(id, _)| hosts.run.is_manager(*id));
+        let mut found = Vec::from_iter(managers.flat_map(|(id, facts)| privilege(id, facts)));
+        if !hosts.cluster.nodes.is_empty() {
+            found = Vec::from_iter(
+                stale_copy(hosts)
+                    .into_iter()
+                    .chain(cluster_name::finding(hosts)),
+            );
+        } else if found.is_empty() {
+            let hint = format!("see `{}`", hosts.run.config.command_line(Suggest::Status));
+            let message = "there is nothing to back up: no manager is in a swarm that has a leader";
+            found.push(CheckId::NoSwarm.error(None, message, hint));
+        }
+        found.extend(self.0.finding(&hosts.run, ""));
+        found
+    }
+}
+
 /// Returns when a certificate in PEM format expires, in Unix seconds.
 pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
     let certificate = Certificate::read(&CertificateDer::from_pem_slice(pem).ok()?)?;
@@ -139,13 +186,15 @@ pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
 
 fn details(cx: &Context<ClusterDomain>, id: HostId, facts: &Facts) -> Details {
     let engine = facts.engine_version().unwrap_or_default();
-    Details::from([
+    let mut details = pool_flags::details(&facts.swarm);
+    details.extend([
         (
             SWARM_ADDRESS.to_owned(),
             cx.run.advertise_address(id, facts).clone(),
         ),
         (SWARM_ENGINE.to_owned(), engine.to_owned()),
-    ])
+    ]);
+    details
 }
 
 #[async_trait]

@@ -48,7 +48,7 @@ impl Catalogue<'_> {
         let has_lost_msr = self.has_lost_msr() || with_swarm && !has_replica;
         let has_msr = is_same_swarm && !has_lost_msr && self.has_current_msr(backup);
         let flags = [
-            ("--swarm", with_swarm),
+            ("--swarm", with_swarm && backup.origin.main != Part::Swarm),
             (
                 "--msr",
                 backup.has(Part::Msr) && run.msr().is_some() && !has_msr,
@@ -111,17 +111,30 @@ impl Catalogue<'_> {
         Some(self.run(&command(&self.hosts.run, backup, &["--only-msr"])))
     }
 
-    /// Warns that MKE or MSR was installed empty, although backups of an earlier one are stored.
+    /// Warns that a swarm, MKE or MSR was installed empty, although backups of an earlier one are stored.
     pub(crate) fn earlier_backups(&self) -> Option<Finding> {
         let (product, backup, restore) = match self.before_install() {
+            // A swarm is restored only on hosts that have none.
+            Some(backup) if backup.origin.main == Part::Swarm => {
+                let run = &self.hosts.run;
+                let (reset, restore) = (
+                    run.config.command_line(Suggest::Reset),
+                    self.run(&command(run, backup, &[])),
+                );
+                (
+                    "swarm",
+                    backup,
+                    format!("dissolve it with `{reset}`, and {restore}"),
+                )
+            }
             Some(backup) => ("MKE", backup, self.run(&self.restore_command(backup))),
             // An install that has failed leaves no other MSR.
             None if self.has_lost_msr() => return None,
             None => ("MSR", self.before_msr_install()?, self.msr_way_back()?),
         };
         let message = format!(
-            "the backup `{}` has the name of this cluster, but comes from another installation of \
-             {product}",
+            "the backup `{}` has the name of this cluster, but comes from another {product} \
+             installation",
             backup.name()
         );
         let hint = format!(

@@ -1,6 +1,7 @@
 //! The catalogue of backups: whose backup is this, which one is used, and which may be removed.
 //!
-//! `restore`, `recover`, `--keep`, `status` and upgrades all ask it. It reads no files.
+//! `restore`, `recover`, `--keep`, `status` and upgrades all ask it. It reads no files. For a plain
+//! swarm, what is said here about MKE applies to the swarm.
 //!
 //! | module | contents |
 //! |---|---|
@@ -20,6 +21,7 @@ use crate::archive::stored_backup::{
     Condition, Lineage, Origin, Part, Reason, StoredBackup, UNPROVED,
 };
 use crate::run::Hosts;
+use crate::run::situation::Swarm;
 
 /// The stored backups, seen from one cluster.
 pub struct Catalogue<'a> {
@@ -122,7 +124,7 @@ impl<'a> Catalogue<'a> {
 
     fn is_usable(&self, backup: &StoredBackup) -> bool {
         backup.damage.is_none()
-            && backup.detail(Part::Mke, UNPROVED).is_none()
+            && backup.detail(backup.origin.main, UNPROVED).is_none()
             && !self.is_from_future(backup)
     }
 
@@ -154,6 +156,12 @@ impl<'a> Catalogue<'a> {
     /// Returns the backup of the MKE that a cluster has had, if it now lacks a working one.
     pub(crate) fn of_lost_mke(&self) -> Option<&'a StoredBackup> {
         self.best().or_else(|| self.before_install())
+    }
+
+    /// Returns whether a new swarm would take the place of a plain swarm that has backups.
+    pub(crate) fn is_swarm_replaced(&self) -> bool {
+        let is_of_swarm = |backup: &StoredBackup| backup.origin.main == Part::Swarm;
+        self.hosts.cluster.situation.swarm == Swarm::Absent && self.best().is_some_and(is_of_swarm)
     }
 
     /// Returns the backup of an earlier MKE with this name, if the current one was installed empty.

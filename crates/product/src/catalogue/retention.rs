@@ -26,7 +26,7 @@ pub enum Need {
 impl fmt::Display for Need {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Replaced => "it is not a backup of the current swarm, MKE and MSR",
+            Self::Replaced => "it is not a backup of the current installation",
             Self::Healthy => {
                 "newer backups are unproved, or were made during an upgrade or an outage"
             }

@@ -1,12 +1,13 @@
 //! The phases of `backup`.
 
-use phase::{AnyPhase, Manager};
+use config::Stack::{self, Mke, Swarm};
+use phase::{Check, Manager};
 
 use crate::archive::stored_backup::{Reason, StoredBackup};
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
 use crate::backup::swarm::BackUpSwarm;
-use crate::commands::lists::command;
+use crate::commands::lists::{List, command};
 use crate::discovery::gather_facts::Use;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::run::connect::Connecting;
@@ -16,6 +17,7 @@ use crate::swarm::cluster_name;
 use crate::workloads::inspect_tasks::InspectTasks;
 
 pub fn backup(
+    stack: Stack,
     connecting: Connecting,
     backups: Backups,
     with_swarm: bool,
@@ -25,20 +27,25 @@ pub fn backup(
         reason: Reason::Requested,
         backups: Some(backups),
     };
-    let mut list: Vec<Box<dyn AnyPhase<ClusterDomain>>> = vec![
-        Box::new(back_up.clone()),
-        Box::new(BackUpMsr(back_up.clone())),
+    let mut list: List = vec![
+        (Mke, Box::new(back_up.clone())),
+        (Mke, Box::new(BackUpMsr(back_up.clone()))),
     ];
+    let check: Box<dyn Check<ClusterDomain>> = if stack.has(Mke) {
+        Box::new(back_up)
+    } else {
+        Box::new(swarm.clone())
+    };
     let mut base = command(connecting, Use::Run);
     if with_swarm {
         base.observe.push(Box::new(InspectTasks));
-        list.push(Box::new(swarm));
+        list.push((Swarm, Box::new(swarm)));
     } else {
         base.veto = |_| None;
     }
     Manager {
-        checks: vec![Box::new(back_up)],
-        list,
+        checks: vec![check],
+        list: stack.select(list),
         ..base
     }
 }

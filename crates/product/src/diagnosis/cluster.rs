@@ -189,6 +189,31 @@ pub(crate) fn unfinished_restore(hosts: &Hosts) -> Option<Finding> {
     ))
 }
 
+/// Reports the restore of a plain swarm that has not finished.
+pub(super) fn unfinished_swarm_restore(hosts: &Hosts) -> Option<Finding> {
+    let (id, _) = hosts
+        .facts()
+        .find(|(_, facts)| facts.swarm.is_being_restored)?;
+    let reset = hosts.run.config.command_line(Suggest::Reset);
+    let hint = format!(
+        "run the same `restore` command again. To abandon it instead, run `{reset}`, which dissolves the swarm on all hosts"
+    );
+    Some(CheckId::UnfinishedRestore.error(id, "the restore of the swarm has not finished", hint))
+}
+
+/// Warns that an empty plain swarm would take the place of one that has backups.
+pub(super) fn empty_swarm(hosts: &Hosts) -> Option<Finding> {
+    Catalogue::of(hosts).is_swarm_replaced().then(|| {
+        let message =
+            "there are backups of a cluster with this name, and `apply` creates an empty swarm";
+        let hint = format!(
+            "to keep its services, configs and secrets, {}",
+            Catalogue::of(hosts).way_back()
+        );
+        CheckId::EarlierBackups.warning(None, message, hint)
+    })
+}
+
 /// The marker has only the file name, which `restore` looks for in the backup directory.
 fn repeat(hosts: &Hosts, backup: &str, options: &[&str]) -> String {
     let mut stored = hosts.run.inputs.stored_backups.iter();

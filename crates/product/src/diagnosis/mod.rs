@@ -113,6 +113,8 @@ checks! {
     Swarm cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
     Swarm swarm::checks::autolock:                Yes        __     __          __       __       __       __;
     Swarm cluster::lost_managers:                 Yes        __     __          __       __       __       __;
+    Swarm cluster::empty_swarm:                   __         Yes    __          __       __       __       __;
+    Swarm cluster::unfinished_swarm_restore:      Yes        Yes    Yes         __       __       __       __;
     Mke   cluster::unfinished_restore:            Yes        Yes    __          __       __       __       __;
     Mke   cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
     Mke   cluster::failed_upgrade:                Yes        __     __          __       __       __       __;

@@ -357,6 +357,10 @@ case $text in
     [ ! -d "$root/swarm/raft" ] || say unloaded-swarm 0
     ;;
 esac
+if [ -z "$port" ] && [ -f "$root/swarm/launchpad-restore.json" ]; then
+  text=yes
+  say restoring-swarm 0
+fi
 if [ -n "$all" ]; then
   if [ "$root" != "$data" ] && [ -f "$root/docker.lic" ]; then
     text=$(sha256sum "$root/docker.lic")

@@ -29,6 +29,9 @@ pub struct Swarm {
     /// The default address pools for swarm networks. Only set on managers.
     #[serde(skip)]
     pub address_pools: Vec<String>,
+    /// The prefix length of the networks from those pools.
+    #[serde(skip)]
+    pub subnet_size: Option<u64>,
     /// Whether managers are locked after an engine restart. Only set on managers.
     #[serde(skip)]
     pub has_autolock: bool,
@@ -42,6 +45,9 @@ pub struct Swarm {
     /// `--force-new-cluster` leaves this state, and a restart of the engine loads the files.
     #[serde(skip)]
     pub has_unloaded_state: bool,
+    /// Whether the restore of a plain swarm has begun on this host, and has not finished.
+    #[serde(skip)]
+    pub is_being_restored: bool,
     /// The node's certificate in PEM format. Only read by `status`.
     #[serde(skip)]
     pub certificate: Option<String>,

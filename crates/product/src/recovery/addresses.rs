@@ -11,7 +11,10 @@ use crate::facts::Facts;
 use crate::run::ClusterDomain;
 use crate::run::retry::run_with_retry;
 
-/// The addresses in the engine's `swarm/docker-state.json`. An empty one selects the default.
+/// The file from which a starting engine learns that it is in a swarm.
+pub(crate) const NODE_STATE: &str = "docker-state.json";
+
+/// The addresses in [`NODE_STATE`]. An empty one selects the default.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Addresses {
@@ -24,13 +27,15 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
+    /// Reads them from `file` in the directory of the swarm state.
     pub(crate) async fn read(
         cx: &Context<ClusterDomain>,
         id: HostId,
         facts: &Facts,
+        file: &str,
     ) -> Result<Self, Failure> {
         const FAILED: &str = "cannot read the addresses of the node";
-        let path = format!("{}/swarm/docker-state.json", facts.engine_data());
+        let path = format!("{}/swarm/{file}", facts.engine_data());
         let command = Command::new("cat", rig::Effect::Read)
             .arg(&path)
             .title("read the addresses of the node")

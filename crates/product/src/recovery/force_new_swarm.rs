@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, SwarmState};
-use crate::recovery::addresses::Addresses;
+use crate::recovery::addresses::{Addresses, NODE_STATE};
 use crate::recovery::validate_recovery::select;
 use crate::run::failure::explain_or;
 use crate::run::marker::Marker;
@@ -23,7 +23,7 @@ use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::majority::Leaderless;
 use crate::swarm::majority::has_mke;
 use crate::swarm::markers::mark;
-use crate::swarm::nodes;
+use crate::swarm::{nodes, pool_flags};
 
 /// Timeout for the command, and then for the manager to lead. A small swarm has needed up to 16 s.
 const FORCE_TIMEOUT: Duration = Duration::from_secs(300);
@@ -105,8 +105,8 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
         // After a lost connection, the earlier attempt may have succeeded.
         let is_due = !hosts[id].facts.swarm.is_leader;
         if let Some(advertise) = step.change.advertise.as_ref().filter(|_| is_due) {
-            let addresses = Addresses::read(cx, id, &hosts[id].facts).await?;
-            let facts = force_on(cx, id, addresses, advertise).await?;
+            let addresses = Addresses::read(cx, id, &hosts[id].facts, NODE_STATE).await?;
+            let facts = force_on(cx, id, addresses, advertise, &[]).await?;
             hosts[id].facts.update(facts);
         }
         if has_mke(hosts) {
@@ -157,17 +157,33 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
 }
 
 /// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,
-/// its join tokens and its objects. The node keeps `addresses`, with `advertise` as the default.
+/// its join tokens, its objects and its address pool. The node keeps `addresses`, with `advertise` as the default.
 pub(crate) async fn force_on(
     cx: &Context<ClusterDomain>,
     id: HostId,
     addresses: Addresses,
     advertise: &str,
+    known_pool: &[String],
+) -> Result<Facts, Failure> {
+    let flags = addresses.into_flags(advertise);
+    let facts = force_with(cx, id, &[&flags, known_pool].concat()).await?;
+    // Without a leader, a manager does not report its pool.
+    let pool = pool_flags::flags(&pool_flags::details(&facts.swarm));
+    if pool.is_empty() || pool == known_pool {
+        return Ok(facts);
+    }
+    force_with(cx, id, &[flags, pool].concat()).await
+}
+
+async fn force_with(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    flags: &[String],
 ) -> Result<Facts, Failure> {
     cx.progress(id, "waiting for the engine to force a new swarm");
     let command = Command::change("docker")
         .args(["swarm", "init", "--force-new-cluster"])
-        .args(addresses.into_flags(advertise))
+        .args(flags)
         .timeout(FORCE_TIMEOUT)
         .sensitive_output()
         .docker();

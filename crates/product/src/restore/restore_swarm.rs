@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use config::Stack;
 use phase::{
     Context, Disruption, Failure, Finding, HostId, HostState, Known, LossKind, Phase, Plan, Polled,
     Resource, Scope, Step,
@@ -17,11 +18,11 @@ use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
-use crate::recovery::addresses::{self, Addresses};
+use crate::recovery::addresses::{self, Addresses, NODE_STATE};
 use crate::recovery::force_new_swarm::{force_on, record_and_remove};
-use crate::restore::read;
 use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::restore::validate_restore::restores_swarm;
+use crate::restore::{plain_swarm, read};
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::markers::mark;
@@ -44,23 +45,30 @@ impl fmt::Display for Restore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Whole => "restore the swarm, with this host as its only manager",
-            Self::Finish => "remove the old managers from the swarm",
+            Self::Finish => "finish the restore, and remove the old managers from the swarm",
         })
     }
 }
 
-/// Returns the leader if the swarm of the backup was forced, but still lists the other managers.
+/// Returns the leader if the swarm of the backup was forced, but still lists the other managers, or
+/// has not recorded the restore.
 pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostId> {
     let cluster = &hosts.cluster;
     let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
     let has_old_managers = !cluster.old_managers().listed.is_empty();
-    cluster
+    let is_unfinished =
+        |leader: &HostId| has_old_managers || hosts[*leader].facts.swarm.is_being_restored;
+    let leader = cluster
         .leader
-        .filter(|_| hosts.run.restores_swarm() && is_restored && has_old_managers)
+        .filter(|_| hosts.run.restores_swarm() && is_restored);
+    leader.filter(is_unfinished)
 }
 
 /// Returns the manager on which the swarm is restored, or why there is none.
 pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
+    if !hosts.run.has(Stack::Mke) {
+        return plain_swarm::target(hosts, backup);
+    }
     let without = repeated(hosts, backup, &[], &["--swarm"]);
     let without = format!(
         "to restore MKE in a new swarm, without services, configs and secrets, run `{without}`"
@@ -78,21 +86,31 @@ pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, F
         );
         return Err(CheckId::BackupExpiry.error(None, message, without));
     }
-    let run = &hosts.run;
-    let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
-    let found = managers.find(|(id, facts)| run.advertise_address(*id, facts) == address);
-    let (id, facts) = found.ok_or_else(|| {
-        CheckId::RestoreTarget.error(
-            None,
-            format!("the swarm was backed up on {address}, but no manager has this address"),
-            format!("give one of the new managers this address; or, {without}"),
-        )
-    })?;
+    let (id, facts) = manager_at(hosts, address, &without)?;
     let engine = facts.engine_version();
     match other_engine(backup, engine.or(facts.probed.newest_engine.as_deref())) {
         Some((message, hint)) => Err(CheckId::RestoreTarget.error(id, message, hint)),
         None => Ok(id),
     }
+}
+
+/// Returns the manager with the address of the backed-up one. The swarm keeps that address even if it is
+/// forced with another, and then loses its leader when the next manager joins.
+pub(super) fn manager_at<'h>(
+    hosts: &'h Hosts,
+    address: &str,
+    otherwise: &str,
+) -> Result<(HostId, &'h Facts), Finding> {
+    let run = &hosts.run;
+    let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
+    let found = managers.find(|(id, facts)| run.advertise_address(*id, facts) == address);
+    found.ok_or_else(|| {
+        CheckId::RestoreTarget.error(
+            None,
+            format!("the swarm was backed up on {address}, but no manager has this address"),
+            format!("give one of the new managers this address; or, {otherwise}"),
+        )
+    })
 }
 
 /// Returns the days since the node's certificate in the backup has expired, if it has.
@@ -134,7 +152,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
         let loss = "the nodes of all other managers that the backup lists";
         if let Some(leader) = unfinished(hosts, &self.0) {
-            let why = "a new swarm was forced, but it still lists them";
+            let why = "an earlier run has forced the swarm";
             let old = hosts.cluster.old_managers().listed.iter();
             let old = Vec::from_iter(old.cloned().map(Resource::Node));
             let step = Step::new(leader, Restore::Finish, why, Disruption::Live);
@@ -145,17 +163,16 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         }
         let steps = target(hosts, &self.0).map(|id| {
             let why = "it has the address of the manager that was backed up";
-            Step::new(id, Restore::Whole, why, Disruption::Live).losing_all(
-                LossKind::Cluster,
-                loss,
-                [Resource::FormerManagers],
-            )
+            Step::new(id, Restore::Whole, why, Disruption::Live)
+                .doing([phase::Effect::RestoresSwarm])
+                .losing_all(LossKind::Cluster, loss, [Resource::FormerManagers])
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager matches the backup")
     }
 
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {
         let Facts { swarm, nodes, .. } = &mut hosts[step.host].facts;
+        (swarm.is_being_restored, swarm.has_unloaded_state) = (false, false);
         if matches!(step.change, Restore::Finish) {
             return nodes.retain(|_, node| !node.is_expelled());
         }
@@ -177,6 +194,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &hosts[step.host].facts);
         let facts = match step.change {
+            _ if !cx.run.has(Stack::Mke) => plain_swarm::restore(cx, id, hosts, &self.0).await?,
             Restore::Whole => {
                 let facts = load_and_force(cx, id, facts, &self.0).await?;
                 mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
@@ -200,28 +218,38 @@ async fn load_and_force(
 ) -> Result<Facts, Failure> {
     // After a lost connection, the earlier attempt may have unpacked the state.
     if !facts.swarm.is_member() {
-        unpack(cx, id, facts, backup).await?;
+        // The plan knew only the version that the channel offered.
+        if let Some((message, hint)) = other_engine(backup, facts.engine_version()) {
+            return Err(Failure::new(message).hint(hint));
+        }
+        unpack(cx, id, facts, backup, "").await?;
     }
     wait_until_loaded(cx, id).await?;
-    let mut addresses = Addresses::read(cx, id, facts).await?;
+    let mut addresses = Addresses::read(cx, id, facts, NODE_STATE).await?;
     addresses.drop_foreign(cx, id, facts);
-    force_on(cx, id, addresses, &cx.run.swarm_address(id, facts)).await
+    force_on(
+        cx,
+        id,
+        addresses,
+        &cx.run.swarm_address(id, facts),
+        &backup.pool_flags(),
+    )
+    .await
 }
 
-async fn unpack(
+/// Puts the state on the host. The engine loads it, unless [`NODE_STATE`] is renamed to `aside`.
+pub(super) async fn unpack(
     cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
     backup: &VerifiedBackup,
+    aside: &str,
 ) -> Result<(), Failure> {
-    // The plan knew only the version that the channel offered.
-    if let Some((message, hint)) = other_engine(backup, facts.engine_version()) {
-        return Err(Failure::new(message).hint(hint));
-    }
     let own = Vec::from_iter(addresses::own(facts).map(|address| address.to_string()));
     let command = Command::script(UNPACK, Effect::Change)
         .arg(facts.engine_data())
         .arg(own.join(" "))
+        .arg(aside)
         .elevated();
     let input = Input::Reader(read(backup, Part::Swarm)?);
     let (title, failed) = ("unpack the swarm state", "cannot restore the swarm");

@@ -1,7 +1,9 @@
-# Gives an engine that is in no swarm the swarm state from standard input, and restarts it.
+# Gives an engine that is in no swarm the swarm state from standard input.
 #
 # $1 the engine's data directory
 # $2 the addresses that this host can listen on, separated by spaces
+# $3 a new name for docker-state.json, which keeps the engine from loading the state; if empty, the
+#    engine is restarted to load it
 set -eu
 cd "$1"
 if [ -e swarm/docker-state.json ]; then
@@ -17,6 +19,12 @@ mkdir -m 700 "$staged"
 tar -xzf - -C "$staged"
 state=$staged/swarm/docker-state.json
 test -f "$state"
+if [ -n "$3" ]; then
+  mv "$state" "$staged/swarm/$3"
+  rm -rf swarm
+  mv "$staged/swarm" swarm
+  exit 0
+fi
 # A manager does not start if it cannot bind its address.
 listen=$(sed -n 's/.*"ListenAddr":"\([^"]*\)".*/\1/p' "$state")
 address=$(printf '%s' "${listen%:*}" | tr -d '[]')

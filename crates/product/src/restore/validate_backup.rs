@@ -40,7 +40,7 @@ pub(super) fn repeated(
 
 /// Requires the configuration to name the release that runs afterwards.
 pub(super) fn release(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let wanted = hosts.run.config.expect_mke().version.as_str();
+    let wanted = hosts.run.config.mke.as_ref()?.version.as_str();
     let (subject, version) = match hosts.run.replaces_mke() {
         true => ("the backup is of", backup.version.as_deref()),
         false => ("the cluster runs", Some(hosts.cluster.mke_version()?)),
@@ -92,7 +92,7 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
         None => return None,
     };
     if hosts.run.restore_options().allows_foreign {
-        let hint = "its users and settings replace those of this cluster";
+        let hint = "its content replaces that of this cluster";
         return Some(CheckId::ForeignBackup.warning(None, message, hint));
     }
     let impossible = cluster.has_swarm().then_some("--swarm");

@@ -1,6 +1,6 @@
 //! Checks that the hosts are ready for the restore of a backup.
 
-use config::{Fit, Flags, Suggest, Version};
+use config::{Fit, Flags, Stack, Suggest, Version};
 use phase::phases::Severity;
 use phase::{Check, Finding};
 
@@ -13,8 +13,8 @@ use crate::engine;
 use crate::facts::Node;
 use crate::mke::hops;
 use crate::restore::restore_mke::is_under_way;
-use crate::restore::restore_swarm;
 use crate::restore::validate_backup::{origin, release, repeated};
+use crate::restore::{plain_swarm, restore_swarm};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::{orphans, removal, unfit_engine};
@@ -34,11 +34,13 @@ impl Check<ClusterDomain> for ValidateRestore {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
+        let has_mke = hosts.run.has(Stack::Mke);
         let mut found = Vec::from_iter(release(hosts, &self.0));
         found.extend(origin(hosts, &self.0));
         match hosts.run.replaces_mke() {
             true => found.extend(absent_managers(hosts)),
-            false => found.extend(working_mke(hosts, &self.0)),
+            false if has_mke => found.extend(working_mke(hosts, &self.0)),
+            false => found.extend(plain_swarm::findings(hosts, &self.0)),
         }
         if restores_swarm(hosts) {
             found.extend(restore_swarm::target(hosts, &self.0).err());
@@ -46,7 +48,7 @@ impl Check<ClusterDomain> for ValidateRestore {
         } else {
             found.extend(diagnosis::findings(Reader::Restore, hosts));
             found.extend(unused_swarm(hosts, &self.0));
-            found.extend(existing_swarm(hosts, &self.0));
+            found.extend(existing_swarm(hosts, &self.0).filter(|_| has_mke));
         }
         found.extend(silent_engines(hosts));
         found.extend(deferred_settings(hosts));
@@ -64,7 +66,7 @@ pub(crate) fn restores_swarm(hosts: &Hosts) -> bool {
 /// Reports an installed engine that does not fit the release of the backup. A restore neither upgrades
 /// nor downgrades engines, and the vendor's tool would fail only after the removal of MKE.
 fn installed_engine(hosts: &Hosts) -> Option<Finding> {
-    let (mke, inputs) = (hosts.run.config.expect_mke(), &hosts.run.inputs);
+    let (mke, inputs) = (hosts.run.config.mke.as_ref()?, &hosts.run.inputs);
     let wanted = &mke.version;
     let installed = hosts.cluster.mke_version();
     let replaces_other_release = installed.is_some_and(|it| it != wanted.as_str());

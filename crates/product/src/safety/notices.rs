@@ -20,6 +20,9 @@ use crate::swarm::unlisted_nodes::unlisted_nodes;
 /// Maximum number of hosts that a notice names.
 const NAMED_HOSTS: usize = 3;
 
+const VOLUMES: &str = "Data: volumes and bind mounts are not restored. Services start as soon as the swarm is back, \
+    so copy their data to the new hosts first.";
+
 /// Adds notices to the steps of a plan; see [`phase::Domain::announce`].
 pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     let run = &start.run;
@@ -73,6 +76,9 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         }
         if step.has(Effect::ForcesSwarm) {
             step.notices.extend(other_survivors(start, &step.host));
+        }
+        if step.has(Effect::RestoresSwarm) {
+            step.notices.push(VOLUMES.to_owned());
         }
         step.notices.extend(demoted_leader(start, step));
         let node = restarted(step);

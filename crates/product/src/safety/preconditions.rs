@@ -330,7 +330,8 @@ fn empty_install(start: &Hosts, plan: &PlanReport) -> Finding {
         .filter(|_| !plan.has(Effect::InstallsMke))
     {
         Some(restore) => ("MSR", restore),
-        None => ("MKE", catalogue.way_back()),
+        None if plan.has(Effect::InstallsMke) => ("MKE", catalogue.way_back()),
+        None => ("swarm", catalogue.way_back()),
     };
     let message = format!(
         "`spec.cluster.protect` is set, and this would install an empty {product} in place of one that has backups"

@@ -1,6 +1,6 @@
 //! Reports a missing, old, incomplete or expired backup.
 
-use config::Suggest;
+use config::{Stack, Suggest};
 use serde::Serialize;
 
 use super::DAY_SECONDS;
@@ -20,12 +20,13 @@ pub struct Backup {
     pub created: i64,
 }
 
-/// Returns the newest backup of the current MKE.
+/// Returns the newest backup of the current installation.
 pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Option<Backup> {
     let catalogue = Catalogue::of(hosts);
     let last = catalogue.usable().next();
-    // Without a working MKE, the next step would fail.
-    if hosts.cluster.mke_version().is_some() {
+    // Without a working cluster, the next step would fail.
+    let is_plain_swarm = !hosts.run.has(Stack::Mke) && !hosts.cluster.nodes.is_empty();
+    if is_plain_swarm || hosts.cluster.mke_version().is_some() {
         problems.extend(catalogue.earlier_backups());
         let newest = catalogue.current().next();
         if let Some(message) = newest.and_then(flaw).or_else(|| age(&catalogue, last, now)) {
@@ -72,7 +73,7 @@ fn flaw(backup: &StoredBackup) -> Option<String> {
 fn age(catalogue: &Catalogue<'_>, last: Option<&StoredBackup>, now: i64) -> Option<String> {
     match last {
         None if catalogue.has_own() => {
-            Some("there is no usable backup of the current MKE".to_owned())
+            Some("there is no usable backup of the current installation".to_owned())
         }
         None => Some("there is no backup of this cluster".to_owned()),
         Some(last) => (now - last.origin.created > MAX_AGE_DAYS * DAY_SECONDS)

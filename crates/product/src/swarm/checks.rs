@@ -50,7 +50,8 @@ pub(crate) fn clones(hosts: &Hosts) -> Vec<Finding> {
 
 /// Reports a host that has the state of a manager, although its engine reports no swarm.
 pub(crate) fn unloaded_state(id: HostId, facts: &Facts) -> Option<Finding> {
-    facts.swarm.has_unloaded_state.then(|| {
+    // The state that a restore has unpacked has a finding of its own.
+    (facts.swarm.has_unloaded_state && !facts.swarm.is_being_restored).then(|| {
         CheckId::NodeState.error(
             id,
             "the host has the state of a swarm manager, but its engine has not loaded it",

@@ -8,6 +8,7 @@ use phase::{
 };
 use serde::Serialize;
 
+use crate::catalogue::Catalogue;
 use crate::facts::SwarmState;
 use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
@@ -76,6 +77,11 @@ impl Phase<ClusterDomain> for InitSwarm {
             };
             let why = "no manager is in a swarm";
             let step = Step::new(leader, change, why, Disruption::Live).of_kind(StepKind::Add);
+            let step = step.doing(
+                Catalogue::of(hosts)
+                    .is_swarm_replaced()
+                    .then_some(phase::Effect::InstallsEmpty),
+            );
             Some(step.on_failure(Cleanup::Remove("dissolve the new swarm")))
         })
     }

@@ -18,6 +18,7 @@ pub(crate) mod msr_ucp_url;
 pub(crate) mod node;
 pub(crate) mod node_changes;
 pub(crate) mod nodes;
+pub(crate) mod pool_flags;
 pub(crate) mod prune;
 pub mod record_cluster_name;
 pub(crate) mod roles;

@@ -51,12 +51,15 @@ struct Row {
 
 impl Row {
     fn new(file: String, origin: Option<Origin>, parts: &BTreeMap<Part, Details>) -> Self {
-        let expires = parts.get(&Part::Swarm).and_then(|it| it.get(SWARM_EXPIRES));
+        let mke_version = origin.as_ref().and_then(|it| it.mke_version().cloned());
+        // The restore of a plain swarm renews the certificate.
+        let swarm = parts.get(&Part::Swarm).filter(|_| mke_version.is_some());
+        let expires = swarm.and_then(|it| it.get(SWARM_EXPIRES));
         let unproved = parts.iter().filter(|(_, it)| it.contains_key(UNPROVED));
         Self {
             file,
             created: origin.as_ref().and_then(|it| time(it.created)),
-            mke_version: origin.as_ref().map(|it| it.version.clone()),
+            mke_version,
             reason: origin.as_ref().map(|it| it.reason),
             condition: origin.as_ref().map(|it| it.condition),
             swarm_id: origin.map(|it| it.cluster),

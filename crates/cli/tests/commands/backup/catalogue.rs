@@ -191,7 +191,10 @@ async fn keep_spares_the_backups_from_before_an_empty_install() {
         backup.another(&site, "backup --keep 1").await;
         let status = backup.expect(&site, "status", 0).await;
 
-        assert_has(&empty.stdout, "no usable backup of the current MKE");
+        assert_has(
+            &empty.stdout,
+            "no usable backup of the current installation",
+        );
         assert!(backup.file.exists(), "{install}");
         assert_has(&status.stdout, &format!("restore {}", backup.name()));
     }

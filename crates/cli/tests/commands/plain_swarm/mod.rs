@@ -1,5 +1,6 @@
 //! Tests `kind: swarm`.
 
+mod backups;
 mod engines;
 mod life;
 mod refusals;

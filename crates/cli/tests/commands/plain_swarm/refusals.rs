@@ -62,7 +62,7 @@ async fn commands_for_mke_name_an_alternative_without_connecting() {
         ("check settings", "`launchpad status`"),
         ("apply --force-upgrade", "through `roll`"),
         ("apply --multi-hop", "omit it"),
-        ("plan --path", "omit it"),
+        ("plan --path 3.9.7", "omit it"),
         ("recover --lost m2 --yes --backup old.tar", "omit it"),
     ] {
         let ran = site.expect(line, 2).await;

@@ -37,7 +37,7 @@ impl Backup {
     }
 
     /// Returns the transcript of a run without the random parts of the backup's name.
-    fn transcript(&self, ran: &Ran) -> String {
+    pub(crate) fn transcript(&self, ran: &Ran) -> String {
         let name = self.file.file_name().unwrap().to_str().unwrap();
         let text = ran.transcript().replace(name, "[BACKUP]");
         text.replace(self.directory.path().to_str().unwrap(), "[DIRECTORY]")

@@ -349,12 +349,13 @@ async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
 
     for (node, condition, chosen) in [
         ("m2", "any", "m3"),
-        ("m3", "on-failure", "m2"),
+        ("m3", "on-failure", "m1"),
+        ("m1", "any", "m2"),
         ("m2", "none", "m1"),
     ] {
         create(
             &site,
-            condition,
+            &format!("{condition}-{node}"),
             &format!("--restart-condition {condition} --constraint node.hostname=={node}"),
         )
         .await;

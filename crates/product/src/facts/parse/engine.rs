@@ -156,8 +156,12 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         managers: managers().map(|(node, at, _)| (node, at)).collect(),
         manager_ports: managers().map(|(node, _, port)| (node, port)).collect(),
         has_unloaded_state: part("unloaded-swarm").first() == "yes",
+        is_being_restored: part("restoring-swarm").first() == "yes",
         certificate: pem("swarm-certificate"),
         authority: pem("swarm-authority"),
+        subnet_size: value
+            .pointer("/Swarm/Cluster/SubnetSize")
+            .and_then(Value::as_u64),
         address_pools: value
             .pointer("/Swarm/Cluster/DefaultAddrPool")
             .and_then(|pools| serde_json::from_value(pools.clone()).ok())

@@ -307,6 +307,13 @@ spec:
         reinstall(&self.fleet, host, &self.specs[host.0]);
     }
 
+    /// Like [`Site::wipe`], with another operating system.
+    pub(crate) async fn change_system(&mut self, name: &str, profile: &str) {
+        let host = self.id(name);
+        profile.clone_into(&mut self.specs[host.0].profile);
+        self.wipe(name).await;
+    }
+
     /// Like [`Site::reinstall`], and waits until the managers have noticed.
     pub(crate) async fn wipe(&self, name: &str) {
         self.reinstall(self.id(name));
