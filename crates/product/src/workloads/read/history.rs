@@ -98,11 +98,14 @@ impl History {
 
     /// If the latest tasks have all exited with 0 within an hour, returns the age of the first exit.
     pub(crate) fn periodic_since(&self) -> Option<Duration> {
+        // A task that a drain or a restart has interrupted says nothing about the job.
+        let is_interrupted = |task: &EndedTask| task.state == "Shutdown" || task.was_killed();
+        let ended = Vec::from_iter(self.0.iter().filter(|task| !is_interrupted(task)));
         // A new service has had no time for more than two.
-        let latest = self.0.get(..CRASHES).or(self.0.get(..2))?;
+        let latest = ended.get(..CRASHES).or(ended.get(..2))?;
         latest
             .iter()
-            .all(EndedTask::has_completed)
+            .all(|task| task.has_completed())
             .then_some(latest.last()?.age?)
     }
 
@@ -165,6 +168,36 @@ mod tests {
         };
 
         assert_eq!(History(vec![task]).error(), None);
+    }
+
+    #[test]
+    fn an_interruption_does_not_end_the_pattern_of_a_periodic_job() {
+        for (state, error, is_periodic) in [
+            ("Shutdown", "", true),
+            ("Failed", "task: non-zero exit (137)", true),
+            ("Failed", "No such container: tidy.1.f9t8z9xm", true),
+            ("Failed", "task: non-zero exit (1)", false),
+        ] {
+            let task = |(state, error): (&str, &str)| EndedTask {
+                id: String::new(),
+                node: String::new(),
+                state: state.to_owned(),
+                age: Some(Duration::from_secs(30)),
+                error: error.to_owned(),
+            };
+
+            let history = History(
+                [(state, error), ("Complete", ""), ("Complete", "")]
+                    .map(task)
+                    .into(),
+            );
+
+            assert_eq!(
+                history.periodic_since().is_some(),
+                is_periodic,
+                "{state}: {error}"
+            );
+        }
     }
 
     #[test]
