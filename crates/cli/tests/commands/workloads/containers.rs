@@ -140,7 +140,7 @@ async fn a_broken_container_holds_up_every_run_until_its_owner_stops_it() {
 async fn the_plan_names_the_containers_that_stay_stopped() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     let script = "run='docker run --detach --name'; $run plain nginx; $run brief --rm nginx; \
-        $run kept --restart always nginx; $run old nginx; docker stop old";
+        $run kept --restart always nginx; $run edge --restart on-failure nginx; $run old nginx; docker stop old";
     site.on("r1", script).await;
 
     let plan = site.expect("roll --reboot --dry-run", 3).await;
@@ -148,6 +148,10 @@ async fn the_plan_names_the_containers_that_stay_stopped() {
     assert_has(
         &plan.stdout,
         "Outage: plain containers without a restart policy stay stopped after their engine restarts: plain (r1). ",
+    );
+    assert_has(
+        &plan.stdout,
+        "exit with 0 when their engine stops: edge (r1). ",
     );
 }
 

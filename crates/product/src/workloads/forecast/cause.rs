@@ -103,6 +103,9 @@ causes! {
     StaysStopped "no-restart-policy" Outage,
         "plain containers without a restart policy stay stopped after their engine restarts"
         "run `docker update --restart unless-stopped NAME` on their host first";
+    MayStayStopped "container-on-failure" Outage,
+        "plain containers with the restart policy `on-failure` stay stopped if they exit with 0 when their engine stops"
+        "run `docker update --restart unless-stopped NAME` on their host first";
     OneReplica "one-replica" Outage,
         "workloads with one replica are down while that replica moves"
         "add a replica";

@@ -31,7 +31,7 @@ pub(super) async fn add(
     let reads = Vec::from_iter(ids.iter().map(|id| read(cx, *id)));
     let answers: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
 
-    let mut places: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut places: BTreeMap<(Cause, String), Vec<&str>> = BTreeMap::new();
     let mut unread = Vec::new();
     for (id, answer) in ids.into_iter().zip(answers) {
         let host = cx.run.name(id);
@@ -41,13 +41,18 @@ pub(super) async fn add(
         });
         for (container, policy) in found {
             forecast.stops_workload |= policy.always_restarts();
-            if policy.stays_stopped() && !cx.run.ignores_workload(&container.name) {
-                places.entry(container.name).or_default().push(host);
+            let cause = policy.stays_stopped().then_some(Cause::StaysStopped);
+            let cause = cause.or(policy.may_stay_stopped().then_some(Cause::MayStayStopped));
+            if let Some(cause) = cause.filter(|_| !cx.run.ignores_workload(&container.name)) {
+                places
+                    .entry((cause, container.name))
+                    .or_default()
+                    .push(host);
             }
         }
     }
-    for (name, hosts) in places {
-        forecast.add(Cause::StaysStopped, &name, Some(list(hosts.iter(), ", ")));
+    for ((cause, name), hosts) in places {
+        forecast.add(cause, &name, Some(list(hosts.iter(), ", ")));
     }
     (!unread.is_empty()).then(|| {
         format!(

@@ -199,6 +199,11 @@ impl Policy {
         matches!(self.name.as_str(), "always" | "unless-stopped")
     }
 
+    /// Such a container stays stopped if it handles the signal of its engine, and exits with 0.
+    pub(crate) fn may_stay_stopped(&self) -> bool {
+        self.name == "on-failure"
+    }
+
     pub(crate) fn stays_stopped(&self) -> bool {
         // A client of the API can leave the name empty.
         matches!(self.name.as_str(), "no" | "") && !self.removes_itself
