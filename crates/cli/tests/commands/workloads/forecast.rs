@@ -94,6 +94,25 @@ async fn protect_refuses_to_move_a_task_away_from_its_volume() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_hint_for_volumes_on_several_nodes_keeps_each_replica_with_its_data() {
+    let site = Site::installed(&["m1", "w1", "w2", "w3"], &[]).await;
+    let on_two = "--replicas 2 --constraint node.hostname!=w3";
+    create(&site, "web", &format!("{VOLUME} {on_two}")).await;
+    let plan = format!("{ROLL} --dry-run");
+
+    let warned = site.expect(&plan, 3).await.stderr;
+    let follow = "docker node update --label-add data=web w1 && docker node update --label-add data=web w2 && docker service rm web";
+    site.on("m1", follow).await;
+    let kept = "--replicas 2 --constraint node.labels.data==web --replicas-max-per-node 1";
+    create(&site, "web", &format!("{VOLUME} {kept}")).await;
+    let followed = site.expect(&plan, 3).await.stderr;
+
+    assert_has(&warned, "--constraint-add node.labels.LABEL==VALUE");
+    assert!(!warned.contains("node.hostname=="), "{warned}");
+    assert!(!followed.contains("local-volume"), "{followed}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_removal_names_what_stays_on_the_node() {
     let mut site = Site::installed(TWO, &[]).await;
     create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;

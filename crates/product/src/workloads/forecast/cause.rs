@@ -85,6 +85,9 @@ causes! {
     LocalVolume "local-volume" Warning(CheckId::LocalVolume),
         "tasks can move to another node, and start there without the data of their local volumes"
         "keep each on its node with `docker service update --constraint-add node.hostname==NODE NAME`";
+    LocalVolumes "local-volume" Warning(CheckId::LocalVolume),
+        "replicas can move to another node, and start there without the data of their local volumes"
+        "give the nodes that have the data a label, and keep the replicas there with `docker service update --constraint-add node.labels.LABEL==VALUE --replicas-max-per-node N NAME`, where N is their present number on each node";
     RemovedVolume "local-volume" Warning(CheckId::LocalVolume),
         "tasks leave a removed node, and start on another without the data of their local volumes"
         "stop each service, and copy its volumes to a node that stays; then pin the service to that node, and start it";

@@ -321,12 +321,12 @@ impl Forecast {
     /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
     /// about their data, and about drains that they block, stay.
     fn note_ignored(&mut self, run: &Run, workloads: &Workloads) {
-        use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume, RemovedVolume};
+        use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume, LocalVolumes, RemovedVolume};
         for workload in workloads.values().filter(|one| one.is_ignored(run)) {
             self.causes.retain(|cause, names| {
                 if !matches!(
                     cause,
-                    LocalVolume | RemovedVolume | EmptyDir | Budget | BlockingJob
+                    LocalVolume | LocalVolumes | RemovedVolume | EmptyDir | Budget | BlockingJob
                 ) {
                     names.remove(&workload.name);
                 }

@@ -330,6 +330,9 @@ impl<'a> Prospect<'a> {
         if is_replicated && volumes.iter().any(|volume| self.can_leave(volume)) {
             let cause = if self.loses_node() {
                 Cause::RemovedVolume
+            } else if service.ready.len() > 1 {
+                // One host name would move the other replicas away from their data.
+                Cause::LocalVolumes
             } else {
                 Cause::LocalVolume
             };
