@@ -30,6 +30,7 @@ mod linux;
 pub mod owned;
 pub mod package_sources;
 pub mod paths;
+pub mod pins;
 pub mod platform;
 pub mod ports;
 pub mod repository;

@@ -10,6 +10,7 @@ use rig::packages::{Manager, install_script, refresh_script, replace_script};
 use rig::{Command, Effect};
 
 use super::mcr::{self, TIMEOUT};
+use super::transaction::{self, LIST_ZYPPER, RESOLVE_APT, RESOLVE_DNF};
 use super::{Linux, offline};
 use crate::action::Action;
 use crate::owned::Owned;
@@ -44,6 +45,7 @@ pub enum Origin {
 #[derive(Debug)]
 pub struct Download {
     linux: Linux,
+    origin: Origin,
     directory: String,
 }
 
@@ -54,7 +56,11 @@ impl Download {
             Origin::Repositories => format!("/var/cache/launchpad-packages-{run}"),
             Origin::Bundle => offline::directory(run),
         };
-        Self { linux, directory }
+        Self {
+            linux,
+            origin,
+            directory,
+        }
     }
 
     /// Refreshes the index, and downloads the packages from the repositories.
@@ -89,7 +95,8 @@ impl Download {
             // dnf refreshes an empty cache by itself. If it skipped the engine's repository, it would
             // find nothing to do, and succeed.
             Manager::Dnf => format!(
-                "set -- $places --downloadonly --setopt={ID}.skip_if_unavailable=0 \"$@\"\n{}",
+                "set -- $places --downloadonly --setopt={ID}.skip_if_unavailable=0 \"$@\"\n{}{}",
+                mcr::require_newest(manager, installed),
                 install_script(manager)
             ),
             Manager::Zypper => {
@@ -99,6 +106,33 @@ impl Download {
         };
         actions.push(self.action("download packages", &download, &packages));
         actions
+    }
+
+    /// Returns the command that shows what the install would change, for [`Self::resolved_engine`].
+    pub fn resolve(&self, installed: &Packages) -> Option<Command> {
+        if self.origin == Origin::Bundle {
+            return self.linux.resolve_received(&self.directory, installed);
+        }
+        let script = match self.manager() {
+            Manager::Apt => format!("{TAKE_PLACES}set -- $places \"$@\"\n{RESOLVE_APT}"),
+            Manager::Dnf => format!(
+                "{TAKE_PLACES}set -- $places --cacheonly \"$@\"\n{}{RESOLVE_DNF}",
+                mcr::require_newest(Manager::Dnf, installed)
+            ),
+            Manager::Zypper => {
+                let script = LIST_ZYPPER.to_owned();
+                return Some(transaction::command(script, &[&self.directory]));
+            }
+        };
+        let places = self.places();
+        let mut arguments = vec![places.as_str()];
+        arguments.extend(self.linux.engine_packages(installed));
+        Some(transaction::command(script, &arguments))
+    }
+
+    /// Returns the version of the engine's package that the install would bring, if it brings one.
+    pub fn resolved_engine<'o>(&self, output: &'o str) -> Option<&'o str> {
+        transaction::engine(self.manager(), output)
     }
 
     /// Marks the download as complete.
@@ -148,7 +182,10 @@ impl Download {
             Manager::Dnf => r#"set -- $places --cacheonly "$@""#,
             Manager::Zypper => r#"places="$places --no-refresh""#,
         };
-        let script = format!("{options}\n{}", mcr::install_engine_script(manager));
+        let script = format!(
+            "{options}\n{}",
+            mcr::install_engine_script(manager, installed)
+        );
         let packages = self.linux.engine_packages(installed);
         actions.push(self.action("install packages", &script, &packages));
         self.linux.with_start(actions)
@@ -173,8 +210,14 @@ impl Download {
 
     /// Runs a script in which `$places` has the options for the sources and caches of this download.
     fn action(&self, title: &'static str, script: &str, arguments: &[&str]) -> Action {
+        let places = self.places();
+        let arguments = [&[places.as_str()], arguments].concat();
+        Action::script(title, format!("{TAKE_PLACES}{script}"), &arguments, TIMEOUT)
+    }
+
+    fn places(&self) -> String {
         let dir = &self.directory;
-        let places = match self.manager() {
+        match self.manager() {
             Manager::Apt => format!(
                 "-c {dir}/apt.conf -o Dir::Etc::sourcelist=/dev/null -o Dir::Etc::sourceparts={dir}/sources \
                  -o Dir::State::lists={dir}/lists -o Dir::Cache::archives={dir}/archives \
@@ -184,9 +227,7 @@ impl Download {
                 format!("--setopt=reposdir={dir}/sources --setopt=cachedir={dir}/cache")
             }
             Manager::Zypper => format!("--reposd-dir {dir}/sources --cache-dir {dir}/cache"),
-        };
-        let arguments = [&[places.as_str()], arguments].concat();
-        Action::script(title, format!("{TAKE_PLACES}{script}"), &arguments, TIMEOUT)
+        }
     }
 
     fn keyring(&self) -> String {

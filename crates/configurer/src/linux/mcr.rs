@@ -18,7 +18,9 @@ use crate::repository::{self, EngineSource, KEYRING, Repository};
 
 /// The engine's packages, in installation order. The CLI is listed explicitly, because the engine
 /// package accepts any CLI version and would not upgrade an old one.
-pub const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", "docker-ee"];
+pub const PACKAGES: &[&str] = &[CONTAINERD, "docker-ee-cli", ENGINE];
+
+pub const ENGINE: &str = "docker-ee";
 
 pub const CONTAINERD: &str = "containerd.io";
 
@@ -134,7 +136,7 @@ impl PackageOps for Linux {
         let mut actions = vec![record_install(repository, installed, owned)];
         actions.extend(before_install(&self.selection));
         actions.extend([repository.fetch_key(manager, KEYRING), repository.write()]);
-        let install = install_engine_script(manager);
+        let install = install_engine_script(manager, installed);
         let packages = self.engine_packages(installed);
         actions.extend(refresh_and_run(
             manager,
@@ -163,13 +165,23 @@ pub(super) fn record_install(
     owned.record()
 }
 
-pub(super) fn install_engine_script(manager: Manager) -> String {
-    with_engine_log(&replace_script(manager))
+pub(super) fn install_engine_script(manager: Manager, installed: &Packages) -> String {
+    require_newest(manager, installed).to_owned() + &with_engine_log(&replace_script(manager))
 }
 
 /// Packages start their engine, so an install also fails if the engine rejects its settings.
 fn with_engine_log(install: &str) -> String {
     format!("({install}) && exit 0\nstatus=$?\n{SHOW_LOG}exit $status\n")
+}
+
+/// Returns the start of a script that adds options for an upgrade to its arguments. With `best=False`,
+/// `dnf install` keeps installed packages. yum always upgrades them, and rejects the option.
+pub(super) fn require_newest(manager: Manager, installed: &Packages) -> &'static str {
+    if manager == Manager::Dnf && installed.contains_key(ENGINE) {
+        "if command -v dnf >/dev/null; then set -- --best \"$@\"; fi\n"
+    } else {
+        ""
+    }
 }
 
 /// Returns the part of a URL by which apt's errors name the index of `repository`.

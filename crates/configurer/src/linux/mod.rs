@@ -8,6 +8,7 @@ mod image_lookup;
 pub mod mcr;
 mod offline;
 pub mod removal;
+mod transaction;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

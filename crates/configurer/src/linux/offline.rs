@@ -11,6 +11,7 @@ use std::time::Duration;
 use rig::packages::{Manager, install_script};
 use rig::{Command, Effect};
 
+use super::transaction::{self, RESOLVE_APT, RESOLVE_DNF};
 use super::{Linux, mcr};
 use crate::action::Action;
 use crate::family::Needed;
@@ -95,15 +96,14 @@ impl OfflineOps for Linux {
         let manager = self.selection.row.manager;
         let directory = directory(run);
         let mut arguments = vec![directory.as_str()];
-        let key = format!("(\nset -- \"file://$dir/key\" {RPM_KEYS}\n{})\n", rpm_key());
         let run = format!("({}) && exit 0\nstatus=$?\n", install_script(manager));
         let install = match manager {
             Manager::Apt => format!("{PREPARE_APT}{run}"),
             Manager::Dnf => {
                 arguments.push(&self.selection.release);
-                format!("{}{run}", PREPARE_DNF.replace("#key\n", &key))
+                format!("{}{run}", prepare_dnf(installed))
             }
-            Manager::Zypper => INSTALL_ZYPPER.replace("#key\n", &key),
+            Manager::Zypper => with_key(INSTALL_ZYPPER),
         };
         arguments.extend(self.offline_packages(installed));
         let text = format!("{install}{}exit $status\n", mcr::SHOW_LOG);
@@ -123,6 +123,40 @@ impl OfflineOps for Linux {
         actions.push(mcr::start());
         self.with_shared_mounts(actions)
     }
+}
+
+impl Linux {
+    /// Returns the command that prints the transaction for the packages in `directory`. zypper needs
+    /// none: it sees no other repository, and its locks are checked in the plan.
+    pub(super) fn resolve_received(
+        &self,
+        directory: &str,
+        installed: &Packages,
+    ) -> Option<Command> {
+        let mut arguments = vec![directory];
+        let (prepare, resolve) = match self.selection.row.manager {
+            Manager::Apt => (PREPARE_APT.to_owned(), RESOLVE_APT),
+            Manager::Dnf => {
+                arguments.push(&self.selection.release);
+                (prepare_dnf(installed), RESOLVE_DNF)
+            }
+            Manager::Zypper => return None,
+        };
+        arguments.extend(self.offline_packages(installed));
+        // The trap would remove the packages, which the install still needs.
+        let script = format!("{prepare}trap - EXIT\n{resolve}");
+        Some(transaction::command(script, &arguments))
+    }
+}
+
+fn prepare_dnf(installed: &Packages) -> String {
+    with_key(PREPARE_DNF) + mcr::require_newest(Manager::Dnf, installed)
+}
+
+/// Makes a script import the key of the received packages.
+fn with_key(script: &str) -> String {
+    let key = format!("(\nset -- \"file://$dir/key\" {RPM_KEYS}\n{})\n", rpm_key());
+    script.replace("#key\n", &key)
 }
 
 /// Returns a run's package directory. It must be on disk, and readable by apt's download user.

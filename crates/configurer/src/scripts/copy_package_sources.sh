@@ -12,7 +12,33 @@ for file in "${own%/*}"/*.list "${own%/*}"/*.sources "${own%/*}"/*.repo; do
   [ ! -f "$file" ] || cp "$file" "$dir/sources/"
 done
 printf '%s' "$text" >"$dir/sources/${own##*/}"
-case $own in *.repo) exit 0 ;; esac
+case $own in
+  /etc/zypp/*)
+    # zypper asks again whether to trust an unsigned repository, unless its cached index is current.
+    mkdir -p "$dir/cache/raw"
+    for index in /var/cache/zypp/raw/*; do
+      [ ! -d "$index" ] || [ "${index##*/}" = mirantis ] || cp -pR "$index" "$dir/cache/raw/"
+    done
+    exit 0
+    ;;
+  *.repo)
+    # subscription-manager rewrites the host's file whenever dnf starts, whatever `reposdir` is.
+    [ ! -f "${own%/*}/redhat.repo" ] || ln -sf "${own%/*}/redhat.repo" "$dir/sources/redhat.repo"
+    main=/etc/dnf/dnf.conf
+    [ -f $main ] || main=/etc/yum.conf
+    others=$(sed -n 's/^reposdir *=//p' $main 2>/dev/null | tr ',' ' ')
+    count=0
+    for other in ${others:-/etc/yum/repos.d /etc/distro.repos.d}; do
+      [ "${other%/}" != "${own%/*}" ] || continue
+      count=$((count + 1))
+      # The prefix keeps equal names apart. Of two repositories with one id, dnf takes the first.
+      for file in "$other"/*.repo; do
+        [ ! -f "$file" ] || cp "$file" "$dir/sources/zz$count-${file##*/}"
+      done
+    done
+    exit 0
+    ;;
+esac
 
 [ ! -f /etc/apt/sources.list ] || cp /etc/apt/sources.list "$dir/sources/00-launchpad-main.list"
 # apt rejects two entries for one repository if their keyrings differ, so all entries get the new one.

@@ -5,24 +5,31 @@ use std::fmt;
 
 use async_trait::async_trait;
 use configurer::download::{Download, Origin};
+use configurer::{mcr, pins};
 use phase::{
-    Closing, Context, Disruption, Failure, HostId, HostState, Phase, Plan, Step, StepKind,
+    Closing, ConcurrencyClass, Context, Disruption, Failure, HostId, HostState, Phase, Plan,
+    Rollout, Scope, Step, StepKind,
 };
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::check_id::CheckId;
 use crate::engine::package_checks::with_module_hint;
-use crate::engine::versions::outdated;
+use crate::engine::versions::{is_older_than_channel, outdated};
 use crate::facts::Facts;
 use crate::host::actions::{execute, execute_with_progress};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::run::failure::explain;
-use crate::run::{ClusterDomain, Hosts, Job, Run};
+use crate::run::{Cluster, ClusterDomain, Hosts, Job, Run};
 
 pub(crate) const ID: &str = "download-packages";
 
 pub(super) const HINT: &str =
     "correct the error of the package manager on the host, then run again";
+
+/// Follows [`HINT`] if the private sources and cache may be the cause.
+pub(super) const OVERRIDE: &str = "If the package manager works when you run it yourself, pass \
+    `--skip-check package-download`: each host then downloads its packages during its own downtime";
 
 pub struct DownloadPackages;
 
@@ -53,6 +60,13 @@ impl Phase<ClusterDomain> for DownloadPackages {
 
     fn title(&self) -> &'static str {
         "Download packages"
+    }
+
+    fn scope(&self, _: &Run, _: &Cluster) -> Scope {
+        Scope::EachHost(Rollout {
+            class: ConcurrencyClass::Pull,
+            ..Rollout::default()
+        })
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<PackageFiles> {
@@ -163,6 +177,8 @@ fn is_needed(run: &Run, id: HostId, facts: &Facts) -> bool {
         // `install-mcr` completes an interrupted upgrade.
         && facts.packages.broken.is_empty()
         && download_of(run, facts).is_some()
+        // A bundle does not use the host's sources, so it needs no override.
+        && (run.inputs.bundle.is_some() || !run.skips(CheckId::PackageDownload))
 }
 
 fn download_of(run: &Run, facts: &Facts) -> Option<Download> {
@@ -186,9 +202,70 @@ async fn fetch(
         let repository = facts.platform()?.repository(&cx.run.engine_source());
         let actions = download.fetch(&repository, &facts.packages.installed);
         let fetched = execute_with_progress(cx, id, &actions).await;
-        fetched.map_err(|failure| with_module_hint(failure).or_hint(HINT))?;
+        fetched.map_err(|failure| {
+            if failure.unreachable {
+                return failure;
+            }
+            let failure = with_module_hint(failure).or_hint(format!("{HINT}. {OVERRIDE}"));
+            CheckId::PackageDownload.failure(failure)
+        })?;
+    }
+    if !cx.run.skips(CheckId::EngineVersion)
+        && let Err(failure) = require_new_engine(cx, id, facts, download).await
+    {
+        cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }
     execute(cx, id, &[download.record()]).await
+}
+
+/// Fails unless the install would bring the channel's engine. With a pin, a package manager
+/// downloads only the other packages, and succeeds.
+async fn require_new_engine(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+    download: &Download,
+) -> Result<(), Failure> {
+    let installed = &facts.packages.installed;
+    let Some(command) = download.resolve(installed) else {
+        return Ok(());
+    };
+    let host = cx.run.host(id)?;
+    let output = host.run(command).await.map_err(|error| {
+        explain(
+            "cannot find out which engine the upgrade would install",
+            &error,
+        )
+        .or_hint(HINT)
+    })?;
+    let text = output.stdout_text();
+    let newest = facts.probed.newest_engine.as_deref();
+    let is_new = |version: &str| !is_older_than_channel(&cx.run, version, newest);
+    let outcome = match (download.resolved_engine(&text), installed.get(mcr::ENGINE)) {
+        (Some(resolved), _) if is_new(resolved) => return Ok(()),
+        // An interrupted run has installed the package, and the engine has not restarted since.
+        (None, Some(kept)) if is_new(kept) => return Ok(()),
+        (Some(resolved), _) => format!("would install {} {resolved}", mcr::ENGINE),
+        (None, Some(kept)) => format!("would keep {} {kept}", mcr::ENGINE),
+        (None, None) => format!("would not install {}", mcr::ENGINE),
+    };
+    let settings = host.run(pins::read()).await;
+    let settings = settings.map_err(|error| explain("cannot read the package pins", &error))?;
+    let suspects = pins::suspects(&settings.stdout_text());
+    let remedy = if suspects.is_empty() {
+        "check the host's pins and exclusions, and which of its repositories provide that package"
+            .to_owned()
+    } else {
+        format!("change or remove {} on the host", suspects.join(", or "))
+    };
+    Err(Failure::new(format!(
+        "the package manager {outcome}, although the channel `{}` has {}",
+        cx.run.config.expect_channel().name,
+        newest.unwrap_or("a newer engine")
+    ))
+    .hint(format!(
+        "{remedy}; to keep its engine, set `mcrupgradeskip: true` for it"
+    )))
 }
 
 /// Sends the packages of the bundle, if the run has one.

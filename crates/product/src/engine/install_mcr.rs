@@ -202,7 +202,11 @@ async fn install_packages(
         }
     };
     let installed = execute_install(cx, id, facts, &actions).await;
-    installed.map_err(|failure| failure.or_hint(download_packages::HINT))
+    let mut hint = download_packages::HINT.to_owned();
+    if hosts[id].notes.has_download && cx.run.inputs.bundle.is_none() {
+        hint = format!("{hint}. {}", download_packages::OVERRIDE);
+    }
+    installed.map_err(|failure| failure.or_hint(hint))
 }
 
 /// Executes the actions of an install, and explains a failure that the engine's settings have caused.

@@ -1,7 +1,6 @@
 //! Helpers for the phases that restart engines: the rollout scope, and waiting for an engine to
 //! recover.
 
-use std::cmp::Ordering;
 use std::time::Duration;
 
 use config::Role;
@@ -12,7 +11,7 @@ use rig::{Command, Effect, Host};
 use crate::check_id::CheckId;
 use crate::discovery::{gather, poll_facts, read_membership};
 use crate::engine::failed_start;
-use crate::engine::versions::release;
+use crate::engine::versions::is_older_than_channel;
 use crate::facts::{Facts, Swarm, SwarmState};
 use crate::host::actions::follow;
 use crate::run::failure::explain;
@@ -62,19 +61,14 @@ pub(crate) async fn restart_if_outdated(
         })?;
         follow(cx, id, next).await?;
     }
-    let mcr = &cx.run.config.mcr;
-    let is_older = match expected.and_then(release).zip(release(&installed)) {
-        Some((expected, installed)) => installed < expected,
-        None => mcr.compare(&installed) == Some(Ordering::Less),
-    };
-    if is_older {
+    if is_older_than_channel(&cx.run, &installed, expected) {
         let message = format!(
             "the engine is still {installed}: the package manager found no newer one in the channel `{}`",
             cx.run.config.expect_channel().name
         );
         let failure = Failure::new(message).hint(
             "check which of the host's repositories provide the package `docker-ee`, and whether \
-             it is held back",
+             it is pinned or held back",
         );
         cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }

@@ -32,6 +32,18 @@ fn is_newest(installed: &str, newest: Option<&str>) -> bool {
     both.is_some_and(|(installed, newest)| installed >= newest)
 }
 
+/// Returns whether an engine or its package is older than `newest`. If that is unknown, the name of
+/// the channel counts.
+pub(super) fn is_older_than_channel(run: &Run, version: &str, newest: Option<&str>) -> bool {
+    let Some(version) = release(version) else {
+        return false;
+    };
+    match newest.and_then(release) {
+        Some(newest) => version < newest,
+        None => run.config.mcr.compare(version.as_str()) == Some(Ordering::Less),
+    }
+}
+
 /// Parses the version of an engine or of its package (`5:25.0.8m1-1`), without epoch and suffix.
 pub(super) fn release(text: &str) -> Option<Version> {
     let text = text.split_once(':').map_or(text, |(_, rest)| rest);

@@ -30,6 +30,23 @@ const DEAD: [(&str, &str, &str); 3] = [
     ),
 ];
 
+/// Hosts, each with a file and a setting in it by which the download succeeds without the new engine.
+const PINS: [(&str, &str, &str); 2] = [
+    (
+        "w1",
+        "/etc/apt/preferences.d/engine",
+        "Package: docker-ee*\nPin: version /26.1/\nPin-Priority: -1",
+    ),
+    (
+        "w2",
+        "/etc/dnf/dnf.conf",
+        "exclude=docker-ee-26* docker-ee-cli-26*",
+    ),
+];
+
+/// With this setting, a plain `dnf install` keeps installed packages.
+const NO_BEST: &str = "sed -i s/^best=True/best=False/ /etc/dnf/dnf.conf";
+
 /// Prints a host's sources, keys and packages, when its engine has started, and any download.
 const STATE: &str = "
     find /etc/apt/sources.list* /usr/share/keyrings /etc/yum.repos.d /etc/zypp/repos.d /var/lib/launchpad \
@@ -63,6 +80,9 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     dead_repositories(test, &config).await?;
     check_unchanged(test, &before, "with dead repositories").await?;
 
+    pinned_engines(test, &config).await?;
+    check_unchanged(test, &before, "with pinned engines").await?;
+
     manager.sh(BREAK_APT).await?;
     let text = test.expect(&config, &["apply"], 1).await?;
     test.check(text.contains("has changed no package"), || {
@@ -89,6 +109,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     check_unchanged(test, &workers, "after a failure on a drained worker").await?;
     worker.sh(REPAIR_APT).await?;
 
+    test.lab.host("w2")?.sh(NO_BEST).await?;
     upgrade_without_repositories(test, config).await
 }
 
@@ -128,6 +149,24 @@ async fn dead_repositories(test: &mut TestContext, config: &Config) -> Result<()
     }
     for (host, path, _) in DEAD {
         test.lab.host(host)?.sh(&format!("rm {path}")).await?;
+    }
+    Ok(())
+}
+
+/// Checks that a setting which keeps the new engine out stops the run, and is named.
+async fn pinned_engines(test: &mut TestContext, config: &Config) -> Result<()> {
+    for (name, path, setting) in PINS {
+        let host = test.lab.host(name)?.clone();
+        let pin = format!("touch {path} && cp {path} /root/unpinned && echo '{setting}' >>{path}");
+        host.sh(&pin).await?;
+
+        let text = test.expect(config, &["apply"], 1).await?;
+
+        test.check(
+            text.contains("[engine-version]") && text.contains(path),
+            || format!("the setting in {path} of {name} is not named:\n{text}"),
+        );
+        host.sh(&format!("cp /root/unpinned {path}")).await?;
     }
     Ok(())
 }

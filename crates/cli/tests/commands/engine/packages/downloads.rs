@@ -32,8 +32,8 @@ const ZYPPER: System = System {
     sources: "/etc/zypp/repos.d",
 };
 
-/// The branches of a `case` that select the install of the engine, but not its download.
-pub(crate) const INSTALL: &str = "*--download*) ;; *install*docker-ee*";
+/// The branches of a `case` that select the install of the engine, but not its download or dry run.
+pub(crate) const INSTALL: &str = "*--download*|*--assumeno*|'install -s'*) ;; *install*docker-ee*";
 
 /// Makes apt fail after it has upgraded one of the engine's packages.
 pub(crate) async fn fail_halfway(hosts: &Fleet, host: HostId) {
@@ -272,4 +272,128 @@ async fn the_plan_names_a_repository_without_an_index() {
         intercept(&site, "w1", system.program, "*tools*", "exit 0").await;
         site.expect("plan", 3).await;
     }
+}
+
+/// Makes the package manager of `w1` leave out the engine, and succeed. The real programs do that for
+/// the settings in the tests below, which the simulated ones ignore.
+async fn leave_out_engine(site: &Site, system: &System) {
+    let filter =
+        r#"for word; do shift; case $word in docker-ee*) ;; *) set -- "$@" "$word" ;; esac; done"#;
+    intercept(site, "w1", system.program, "*", filter).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_without_the_new_engine_stops_the_run_and_names_the_setting() {
+    for (system, path, text, setting) in [
+        (
+            APT,
+            "/etc/apt/preferences.d/engine",
+            "Package: docker-ee*\nPin: version 5:25.0*\nPin-Priority: 600",
+            "Pin: version 5:25.0*",
+        ),
+        (
+            DNF,
+            "/etc/dnf/dnf.conf",
+            "exclude=docker-ee-26* docker-ee-cli-26*",
+            "exclude=docker-ee-26* docker-ee-cli-26*",
+        ),
+        (
+            ZYPPER,
+            "/etc/zypp/repos.d/own.repo",
+            "[own]\nenabled=0\npriority=10",
+            "priority=10",
+        ),
+    ] {
+        let site = outdated(&system).await;
+        let write = format!("mkdir -p $(dirname {path}); echo '{text}' >>{path}");
+        site.on("w1", &write).await;
+        leave_out_engine(&site, &system).await;
+
+        let ran = site.expect("apply", 1).await;
+
+        assert_has(&ran.stderr, "the package manager would keep docker-ee");
+        assert_has(&ran.stderr, &format!("`{setting}` in {path}"));
+        site.on("m1", IS_IN_SERVICE).await;
+        for host in ["m1", "w1"] {
+            assert_on_channel(&site, &system, host, CHANNELS[0]).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dnf_upgrades_the_engine_whatever_best_is() {
+    for flags in ["", " --skip-check package-download"] {
+        let site = outdated(&DNF).await;
+        // With `best=False`, the real dnf reports that the packages are already installed.
+        let keeps = "*--best*) ;; install*docker-ee*";
+        intercept(&site, "w1", DNF.program, keeps, "exit 0").await;
+
+        site.expect(&format!("apply{flags}"), 0).await;
+
+        assert_on_channel(&site, &DNF, "w1", CHANNELS[1]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_private_sources_have_what_the_package_manager_normally_reads() {
+    let dnf =
+        "mkdir /srv/repos && echo 'reposdir=/etc/yum.repos.d, /srv/repos' >>/etc/dnf/dnf.conf &&
+        echo '# own' >/srv/repos/docker-ee.repo && echo '# stale' >/etc/yum.repos.d/redhat.repo";
+    let in_dnf = "echo '# fresh' >/etc/yum.repos.d/redhat.repo && cd sources &&
+        grep -q fresh redhat.repo && grep -q '# own' *.repo && grep -q 26.1 docker-ee.repo";
+    let zypper = "for id in own mirantis; do
+        mkdir -p /var/cache/zypp/raw/$id && touch /var/cache/zypp/raw/$id/trusted; done";
+    let in_zypper = "[ -e cache/raw/own/trusted ] && [ ! -e cache/raw/mirantis/trusted ]";
+    for (system, setup, test) in [(DNF, dnf, in_dnf), (ZYPPER, zypper, in_zypper)] {
+        let site = outdated(&system).await;
+        site.on("w1", setup).await;
+        let script = format!("(cd /var/cache/launchpad-packages-* && {test}) || exit 1");
+        intercept(&site, "w1", system.program, "*--download*", &script).await;
+
+        site.expect("apply", 0).await;
+
+        assert_on_channel(&site, &system, "w1", CHANNELS[1]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plugin_that_rejects_the_private_sources_costs_a_flag() {
+    let site = outdated(&DNF).await;
+    intercept(&site, "w1", DNF.program, "*reposdir*", "exit 1").await;
+
+    let failed = site.expect("apply", 1).await;
+    site.expect("apply --skip-check package-download", 0).await;
+
+    assert_has(&failed.stderr, "`--skip-check package-download`");
+    site.on("m1", IS_IN_SERVICE).await;
+    assert_on_channel(&site, &DNF, "w1", CHANNELS[1]).await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn at_most_32_hosts_download_at_once() {
+    let workers = (1..=33).map(|number| &*format!("w{number}").leak());
+    let names: Vec<&str> = std::iter::once("m1").chain(workers).collect();
+    let mut site = Site::installed(&names, &[]).await;
+    site.channel = CHANNELS[1];
+    let script = "touch /run/began; sleep 600; exit 1";
+    for name in &names {
+        intercept(&site, name, APT.program, "*--download*", script).await;
+    }
+    let count = async {
+        tokio::time::sleep(Duration::from_secs(500)).await;
+        let mut count = 0;
+        for name in &names {
+            let status = site
+                .fleet
+                .run_script(site.id(name), "[ -e /run/began ]")
+                .await;
+            count += usize::from(status == 0);
+        }
+        count
+    };
+
+    let (_, count) = tokio::join!(site.expect("apply", 1), count);
+
+    assert_eq!(count, 32);
 }
