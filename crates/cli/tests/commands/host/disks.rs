@@ -5,6 +5,7 @@ use std::time::Duration;
 use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 
+use crate::engine::turns::intercept;
 use crate::site::{Site, assert_has};
 use crate::{CONFIG, bare, installed, run, sent};
 
@@ -154,4 +155,30 @@ async fn the_containerd_store_is_checked_like_the_data_directory() {
     site.on("w1", "docker swarm leave").await;
     site.expect_refusal("plan", "its images in /srv/images")
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_on_any_manager_does_not_block_the_reboot_of_a_worker() {
+    for full in ["m1", "m3"] {
+        let site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+        fill(&site.fleet, site.id(full)).await;
+
+        site.expect("roll --reboot --only w1 --dry-run", 3).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreadable_ca_names_the_manager_that_failed() {
+    let site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+    for name in ["m1", "m2", "m3"] {
+        intercept(&site, name, "cat", "*ca.pem", "exit 1").await;
+        let images = "docker rmi $(docker images -q --filter 'reference=*/ucp:*'); true";
+        site.on(name, images).await;
+    }
+    site.on("m2", "docker pull mirantis/ucp:3.8.8").await;
+    fill(&site.fleet, site.id("m2")).await;
+
+    let ran = site.expect("roll --reboot --only w1 --dry-run", 1).await;
+
+    assert_has(&ran.stderr, "m2: cannot ask");
 }

@@ -37,7 +37,7 @@ pub(crate) async fn cluster_ca(
     let cached = cx.run.cache::<ClusterCa>();
     let ca = cached
         .0
-        .get_or_try_init(|| dump_ca(cx, leader, hosts))
+        .get_or_try_init(|| Box::pin(dump_ca(cx, leader, hosts)))
         .await?;
     let own = cx.run.config.expect_mke().certificates.as_ref();
     Ok(match own {
@@ -171,16 +171,13 @@ pub(crate) async fn load_without_pull(
     leader: HostId,
     hosts: &Hosts,
 ) -> Result<bool, Failure> {
-    if load_printed(cx, leader, hosts).await? {
-        return Ok(true);
-    }
-    let facts = facts_of(cx, leader, hosts).await?;
-    let Ok(ca) = read_stored(cx.run.host(leader)?, &facts).await else {
-        return Ok(false);
-    };
     let cached = cx.run.cache::<ClusterCa>();
-    cached.0.get_or_init(|| async { ca }).await;
-    Ok(true)
+    if !cached.0.initialized()
+        && let Some(ca) = Box::pin(find_ca(cx, leader, hosts)).await?
+    {
+        cached.0.get_or_init(|| async { ca }).await;
+    }
+    Ok(cached.0.initialized())
 }
 
 /// Like [`load_without_pull`], but asks only the installer.
@@ -191,16 +188,52 @@ pub(crate) async fn load_printed(
 ) -> Result<bool, Failure> {
     let cached = cx.run.cache::<ClusterCa>();
     if !cached.0.initialized()
-        && let Some(ca) = find_ca(cx, leader, hosts).await?
+        && let Some(ca) = ask_managers(cx, leader, hosts).await?
     {
         cached.0.get_or_init(|| async { ca }).await;
     }
     Ok(cached.0.initialized())
 }
 
+/// Reads the CA from an installer, or else from a manager's disk. An installer's failure counts only
+/// if no disk has the CA either.
+async fn find_ca(
+    cx: &Context<ClusterDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+) -> Result<Option<String>, Failure> {
+    let printed = match ask_managers(cx, leader, hosts).await {
+        Ok(Some(ca)) => return Ok(Some(ca)),
+        Err(failure) if failure.unreachable => return Err(failure),
+        printed => printed,
+    };
+    for id in managers(&cx.run, leader, hosts).concat() {
+        let stored =
+            async { read_stored(cx.run.host(id)?, &*facts_of(cx, id, hosts).await?).await };
+        match stored.await {
+            Ok(ca) => return Ok(Some(ca)),
+            Err(failure) if failure.unreachable && id == leader => return Err(failure),
+            Err(_) => {}
+        }
+    }
+    printed
+}
+
+/// Returns the managers that may answer, with the leader first: those that can start containers,
+/// and those with a full or read-only disk.
+fn managers(run: &Run, leader: HostId, hosts: &Hosts) -> [Vec<HostId>; 2] {
+    let may_answer =
+        |id: &HostId| run.host(*id).is_ok() && hosts.facts_of(*id).is_none_or(Facts::engine_runs);
+    let others = run.managers().into_iter().filter(|id| *id != leader);
+    let (unwritable, writable) = std::iter::once(leader)
+        .chain(others.filter(may_answer))
+        .partition(|id| hosts.facts_of(*id).is_some_and(Facts::is_unwritable));
+    [writable, unwritable]
+}
+
 /// Reads the CA using the installer image of the configured or the running release, whichever a
 /// manager has. Returns `None` if no manager has either image.
-async fn find_ca(
+async fn ask_managers(
     cx: &Context<ClusterDomain>,
     leader: HostId,
     hosts: &Hosts,
@@ -211,28 +244,34 @@ async fn find_ca(
         .into_iter()
         .flat_map(|version| installer_names(&cx.run, version));
     let running: Vec<String> = running.filter(|running| *running != wanted).collect();
-    let may_answer = |id: &HostId| {
-        cx.run.host(*id).is_ok() && hosts.facts_of(*id).is_none_or(Facts::engine_runs)
-    };
-    let others = cx.run.managers().into_iter().filter(|id| *id != leader);
-    let others = others.filter(may_answer);
-    let (unwritable, writable): (Vec<_>, Vec<_>) = std::iter::once(leader)
-        .chain(others)
-        .partition(|id| hosts.facts_of(*id).is_some_and(Facts::is_unwritable));
     let images = Vec::from_iter(std::iter::once(&wanted).chain(&running));
-    for managers in [writable, unwritable] {
+    let mut failures = BTreeMap::new();
+    for managers in managers(&cx.run, leader, hosts) {
         for image in &images {
             for id in &managers {
-                if let Some(ca) = ask(cx, *id, hosts, image).await? {
-                    return Ok(Some(ca));
+                if failures.contains_key(id) {
+                    continue;
+                }
+                match ask(cx, *id, hosts, image).await {
+                    Ok(Some(ca)) => return Ok(Some(ca)),
+                    Ok(None) => {}
+                    // The caller needs the leader, and its step is repeated after a reconnection.
+                    Err(failure) if failure.unreachable && *id == leader => return Err(failure),
+                    Err(failure) => {
+                        let failure = Failure {
+                            unreachable: false,
+                            ..failure
+                        };
+                        failures.insert(*id, failure.on_host(cx.run.name(*id)));
+                    }
                 }
             }
         }
     }
-    Ok(None)
+    failures.into_values().next().map_or(Ok(None), Err)
 }
 
-/// Reads the CA. The leader gets an installer only if there is no other way.
+/// Reads the CA. A manager gets an installer only if there is no other way.
 async fn dump_ca(
     cx: &Context<ClusterDomain>,
     leader: HostId,
@@ -241,14 +280,17 @@ async fn dump_ca(
     if let Some(ca) = find_ca(cx, leader, hosts).await? {
         return Ok(ca);
     }
-    let facts = facts_of(cx, leader, hosts).await?;
-    if let Ok(ca) = read_stored(cx.run.host(leader)?, &facts).await {
-        return Ok(ca);
-    }
+    let [writable, _] = managers(&cx.run, leader, hosts);
+    let id = writable.first().copied().unwrap_or(leader);
     let image = InstallerImage::of_mke(&cx.run, cx.run.config.expect_mke().version.as_str());
-    image.provide(cx, hosts, leader, &facts).await?;
-    let ca = ask(cx, leader, hosts, &image.name).await?;
-    ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
+    let printed = async {
+        let facts = facts_of(cx, id, hosts).await?;
+        image.provide(cx, hosts, id, &facts).await?;
+        let ca = ask(cx, id, hosts, &image.name).await?;
+        ca.ok_or_else(|| Failure::new("no manager has the image of the MKE installer"))
+    };
+    let printed = printed.await;
+    printed.map_err(|failure| failure.on_host(cx.run.name(id)))
 }
 
 /// Reads the CA by running an installer image on a manager. Returns `None` if the image is missing.
