@@ -144,6 +144,7 @@ checks! {
     Mke   drain::checks::pods:                    __         Yes    __          __       __       __       __;
     Mke   drain::checks::removals:                __         Yes    __          __       __       __       __;
     Mcr   drain::checks::inactive:                __         Yes    __          __       __       __       __;
+    Mke   mke::inactive_managers::findings:       __         Yes    __          __       __       __       __;
     Mke   upgrade_mke_on_workers::findings:       __         Yes    __          __       __       __       __;
     Mcr   engine::checks::findings:               __         Yes    __          __       __       __       __;
     Mke   engine::disk_checks::data_roots:        __         Yes    __          __       __       __       __;

@@ -22,7 +22,7 @@ use crate::installer;
 use crate::installer::inventory::{self, Product};
 use crate::installer::operation::{Found, Operation, Secret, take_secrets};
 use crate::mke::api::ca::cluster_ca;
-use crate::mke::installer_config;
+use crate::mke::{inactive_managers, installer_config};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::lineage_label;
@@ -285,7 +285,10 @@ impl Phase<ClusterDomain> for InstallMke {
         if config.is_some() && is_over {
             remove_config(cx, step.host).await?;
         }
-        result?;
+        result.map_err(|failure| match inactive_managers::hint(hosts) {
+            Some(hint) => failure.or_hint(hint),
+            None => failure,
+        })?;
         hosts[step.host].notes.mke_install = Attempt::Succeeded;
         // Prefetch the CA: the health check needs it later, when the hosts are busy joining. Errors
         // are ignored here, because the health check reports them.

@@ -9,6 +9,7 @@ pub mod configure_cloud_provider;
 pub mod etcd;
 pub mod finish_mke_upgrade;
 pub mod hops;
+pub(crate) mod inactive_managers;
 pub(crate) mod inspect_mke;
 pub(crate) mod inspect_settings;
 pub mod install_mke;

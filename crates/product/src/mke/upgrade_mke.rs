@@ -22,8 +22,8 @@ use crate::discovery::{emit_versions, gather};
 use crate::facts::{Facts, InstallerContainer};
 use crate::installer;
 use crate::installer::operation::{FORCE_BACKUP, Operation, Secret, take_secrets};
-use crate::mke::upgrade_checks;
 use crate::mke::worker_upgrade::{self, MANUAL, WorkerUpgrade};
+use crate::mke::{inactive_managers, upgrade_checks};
 use crate::run::cluster::Mke;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
@@ -442,7 +442,9 @@ async fn explain_failure(
     let message = format!("the upgrade to MKE {to} {outcome} ({releases})");
     let again = "correct the cause, then run the same command again";
     // The installer runs its checks before its first change.
-    let default = if has_changed || !runs_previous {
+    let default = if let Some(hint) = inactive_managers::hint(hosts) {
+        hint
+    } else if has_changed || !runs_previous {
         again.to_owned()
     } else {
         upgrade_checks::override_hint(&cx.run, &failure)

@@ -1,4 +1,4 @@
-//! Tests upgrades with workers that an administrator has paused or drained, and with workers that
+//! Tests upgrades with nodes that an administrator has paused or drained, and with workers that
 //! missed an upgrade of MKE.
 
 use fleet::fault::{Fault, Trigger};
@@ -122,4 +122,42 @@ async fn worker_with_an_old_release_is_found_without_the_hold_label() {
 
     assert_has(&manual.stderr, "the node `w1` still runs MKE 3.8.8");
     assert_has(&plan.stdout, "upgrade MKE 3.8.8 → 3.8.12");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_plan_of_an_mke_upgrade_names_inactive_managers() {
+    for availability in ["pause", "drain"] {
+        let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+        let update = format!("docker node update --availability {availability} m3");
+        site.on("m1", &update).await;
+        settle().await;
+
+        let idle = site.expect("plan", 0).await;
+        site.mke = "3.8.12";
+        let upgrade = site.expect("plan", 3).await;
+
+        assert!(!idle.stderr.contains("[node-inactive]"), "{}", idle.stderr);
+        let warning = format!("the manager `m3` while its availability is `{availability}`");
+        assert_has(&upgrade.stderr, &warning);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_failed_mke_upgrade_names_inactive_managers() {
+    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    site.on("m1", "docker node update --availability pause m3")
+        .await;
+    site.mke = "3.8.12";
+    let activate = "docker node update --availability active m3";
+
+    let failed = site.expect("apply", 1).await;
+    site.on("m1", activate).await;
+    site.expect("apply", 0).await;
+
+    assert_has(
+        &failed.stderr,
+        &format!("paused managers: run `{activate}`"),
+    );
+    assert_runs(&site, "m3", "3.8.12").await;
 }
