@@ -17,6 +17,8 @@ spec:
     - {name: w2, role: worker, ssh: {address: 10.0.0.22, user: ubuntu}}
   mcr:
     channel: stable-25.0
+    # The swarm's default address pool would overlap these hosts.
+    swarmInstallFlags: [--default-addr-pool=10.128.0.0/16]
   mke:
     version: 3.8.8
     adminUsername: admin

@@ -15,6 +15,8 @@ spec:
     - {name: w1, role: worker, ssh: {address: 10.0.0.21}}
   mcr:
     channel: stable-25.0
+    # The swarm's default address pool would overlap these hosts.
+    swarmInstallFlags: [--default-addr-pool=10.128.0.0/16]
   mke:
     version: 3.9.7
     adminUsername: admin

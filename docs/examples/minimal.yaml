@@ -18,6 +18,8 @@ spec:
         keyPath: ~/.ssh/id_ed25519
   mcr:
     channel: stable-25.0
+    # The swarm's default address pool would overlap these hosts.
+    swarmInstallFlags: [--default-addr-pool=10.128.0.0/16]
   mke:
     version: 3.8.8
     adminUsername: admin

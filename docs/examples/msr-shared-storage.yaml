@@ -14,6 +14,8 @@ spec:
     - {name: r3, role: msr, ssh: {address: 10.0.0.33}}
   mcr:
     channel: stable-25.0
+    # The swarm's default address pool would overlap these hosts.
+    swarmInstallFlags: [--default-addr-pool=10.128.0.0/16]
   mke:
     version: 3.9.7
     adminUsername: admin

@@ -14,6 +14,8 @@ spec:
   mcr:
     channel: stable-25.0
     repoURL: https://packages.example.net
+    # The swarm's default address pool would overlap these hosts.
+    swarmInstallFlags: [--default-addr-pool=10.128.0.0/16]
   mke:
     version: 3.9.7
     imageRepo: registry.example.net/mirantis # login: REGISTRY_USERNAME, REGISTRY_PASSWORD

@@ -120,6 +120,8 @@ checks! {
     FormerManager "former-manager" Required Run "a host has a stale copy of the swarm"
     Autolock "autolock" Required Run "the swarm has autolock enabled"
     PodNetwork "pod-network" Skippable Run "the network of pods or services overlaps with another one"
+    AddressPool "address-pool" Required Run "the first networks of a new swarm would overlap a host or a bridge"
+    SwarmFlags "swarm-flags" Required Run "a flag in `swarmInstallFlags` applies only to the first manager"
     InstallSettings "install-settings" Required Run "an install-only setting has changed"
 
     // MKE.

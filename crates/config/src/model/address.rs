@@ -97,9 +97,21 @@ impl Network {
     }
 
     /// Creates a network that contains only `address`.
-    pub(crate) fn host(address: IpAddr) -> Self {
+    pub fn host(address: IpAddr) -> Self {
         let prefix = if address.is_ipv4() { 32 } else { 128 };
         Self { address, prefix }
+    }
+
+    /// Returns the start of this network: the smallest part with `count` subnets of the prefix length
+    /// `size`, or the whole network if it has fewer.
+    #[must_use]
+    pub fn first_subnets(self, size: u32, count: u32) -> Self {
+        let IpAddr::V4(address) = self.address else {
+            return self;
+        };
+        let mask = u32::MAX.checked_shl(32 - self.prefix).unwrap_or(0);
+        let prefix = size.saturating_sub(count.next_power_of_two().trailing_zeros());
+        Self::v4(u32::from(address) & mask, prefix.clamp(self.prefix, 32))
     }
 
     pub fn contains(self, address: IpAddr) -> bool {
@@ -163,6 +175,21 @@ mod tests {
             assert_eq!(check(text), Err(error), "{text}");
         }
         assert!(check(&"a".repeat(64)).is_err());
+    }
+
+    #[test]
+    fn the_first_subnets_stay_inside_their_network() {
+        for (network, size, expected) in [
+            ("10.0.0.0/8", 24, "10.0.0.0/20"),
+            ("10.9.8.7/8", 26, "10.0.0.0/22"),
+            ("10.1.0.0/22", 24, "10.1.0.0/22"),
+            ("10.1.0.0/16", 0, "10.1.0.0/16"),
+            ("10.1.0.0/16", 99, "10.1.0.0/32"),
+        ] {
+            let first = Network::parse(network).unwrap().first_subnets(size, 16);
+
+            assert_eq!(first.to_string(), expected);
+        }
     }
 
     #[test]

@@ -13,6 +13,9 @@ use crate::parsing::flags::Flags;
 pub(crate) const POD_FLAG: &str = "--pod-cidr";
 /// The `docker swarm init` flag that sets the address pools.
 pub(crate) const POOL_FLAG: &str = "--default-addr-pool";
+/// The flag that sets the prefix length of the swarm's networks, and its default.
+const SIZE_FLAG: &str = "--default-addr-pool-mask-length";
+const DEFAULT_SIZE: u32 = 24;
 const INSTALL_FLAGS: &str = "spec.mke.installFlags";
 const PODS: Purpose = Purpose {
     whose: "pods",
@@ -158,13 +161,37 @@ impl Config {
         kubernetes(self.mke.as_ref()?).find(has_it)
     }
 
+    /// Returns whether the flags set the address pool of a new swarm.
+    pub fn has_address_pool(&self) -> bool {
+        self.mcr.swarm_install_flags.has(POOL_FLAG)
+    }
+
+    /// Returns, for each pool of a new swarm, the range of its first `count` networks. A `chosen` pool
+    /// replaces the default one.
+    pub fn first_swarm_networks(&self, chosen: Option<&str>, count: u32) -> Vec<Network> {
+        let flags = &self.mcr.swarm_install_flags;
+        let size = flags.value(SIZE_FLAG).and_then(|size| size.parse().ok());
+        let pools = chosen.map_or_else(|| new_pools(flags), |pool| vec![pool]);
+        let pools = pools.into_iter().filter_map(Network::parse);
+        pools
+            .map(|pool| pool.first_subnets(size.unwrap_or(DEFAULT_SIZE), count))
+            .collect()
+    }
+
+    /// Returns the largest subnet of the default pool that overlaps neither `taken` nor a Kubernetes network.
+    pub fn free_pool(&self, taken: &[Network]) -> Option<String> {
+        let others = self.mke.iter().flat_map(kubernetes);
+        let others = others.filter_map(|one| Network::parse(&one.network));
+        let taken: Vec<Network> = others.chain(taken.iter().copied()).collect();
+        largest_subnet_without(&taken)
+    }
+
     /// Returns an address pool for a new swarm if the default pool overlaps the pod network.
     ///
     /// Returns `None` if the flags set a pool, or if no subnet of the default pool is free.
     pub fn non_overlapping_pool(&self, hosts: &[IpAddr]) -> Option<String> {
         let mke = self.mke.as_ref()?;
-        let is_free =
-            self.mcr.swarm_install_flags.has(POOL_FLAG) || overlaps(mke, &[SWARM_POOL]).is_empty();
+        let is_free = self.has_address_pool() || overlaps(mke, &[SWARM_POOL]).is_empty();
         let pool = (!is_free).then(|| free_pool(mke, hosts));
         pool.flatten()
     }

@@ -92,6 +92,7 @@ pub fn describe(manager: &Manager, readings: &BTreeMap<String, Reading>) -> Adop
         repo_url: channel
             .as_ref()
             .and_then(|_| releases::repo_url(&members, &mut notes)),
+        swarm_flags: settings::swarm_flags(&manager.facts),
         mke_version: releases::mke_version(manager, &members, &mut notes),
         mke_flags: if has_mke {
             releases::mke_flags(manager, &members, &mut notes)

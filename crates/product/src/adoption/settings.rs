@@ -1,4 +1,4 @@
-//! Derives `mcrConfig`, `environment` and `labels` from the state of one host.
+//! Derives `mcrConfig`, `environment`, `labels` and the swarm's flags from the state of one host.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use configurer::{environment, proxy};
 use serde_json::Value;
 
 use crate::adoption::read::PROXY_VARIABLES;
-use crate::facts::{EngineState, Facts, Init, Node};
+use crate::facts::{DATA_PATH_PORT, EngineState, Facts, Init, Node};
 use crate::run::settings::SELINUX;
 
 /// Returns the settings in daemon.json.
@@ -96,6 +96,15 @@ fn proxies(facts: &Facts, notes: &mut Vec<String>) -> BTreeMap<String, String> {
         ));
         BTreeMap::new()
     })
+}
+
+/// Returns the flag for a data path port that is not the default. The site's firewalls depend on that
+/// port, so a rebuilt swarm needs it, too.
+pub(super) fn swarm_flags(manager: &Facts) -> Vec<String> {
+    let port = manager.swarm.data_path_port.into_iter();
+    port.filter(|port| *port != DATA_PATH_PORT)
+        .map(|port| format!("--data-path-port={port}"))
+        .collect()
 }
 
 /// Returns the labels of a node, without those of the engine, MKE and launchpad.

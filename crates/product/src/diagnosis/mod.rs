@@ -149,6 +149,8 @@ checks! {
     Mcr   engine::checks::findings:               __         Yes    __          __       __       __       __;
     Mke   engine::disk_checks::data_roots:        __         Yes    __          __       __       __       __;
     Swarm install_settings::findings:             __         Yes    __          __       __       __       __;
+    Swarm swarm::address_pool::finding:           __         Yes    __          Yes      __       __       __;
+    Swarm swarm::node_flags::findings:            __         Yes    __          Yes      __       __       __;
     Swarm swarm::checks::changed_addresses:       __         Yes    __          __       __       __       __;
     Mcr   engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
     Mke   mke::checks::running_installer:         __         Yes    __          __       __       __       __;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use async_trait::async_trait;
-use config::Network;
+use config::{Network, Stack};
 use configurer::service::Start;
 use phase::{ConcurrencyClass, Context, Failure, Finding, HostId, Observe};
 use serde_json::{Map, Value};
@@ -21,6 +21,9 @@ use crate::tool::names::{BRIDGES, is_network_bridge};
 const BIP: &str = "bip";
 const POOLS: &str = "default-address-pools";
 
+/// The number of bridges that a busy host is assumed to take from a pool.
+const FIRST_BRIDGES: u32 = 16;
+
 /// Runs [`InspectRoutes`] before the checks, on the hosts whose engines get new networks.
 pub(crate) struct InspectClientAddress;
 
@@ -32,7 +35,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     for (id, facts) in hosts.facts() {
         let is_new = gets_networks(run, id, facts);
         let ranges = ranges_of(run, id, facts);
-        if is_new && lacks_subnets(&ranges) {
+        if is_new && lacks_subnets(&ranges, bridges(run).len()) {
             cramped.push(run.name(id));
         }
         for range in ranges {
@@ -52,24 +55,79 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         });
         warning(hosts, range, &users, &Vec::from_iter(inside))
     });
-    found.chain(small_pools(&cramped)).collect()
+    found.chain(small_pools(run, &cramped)).collect()
+}
+
+/// Addresses that a host uses, or that its engine will use.
+pub(crate) struct UsedNetwork {
+    pub(crate) host: HostId,
+    /// The subnet of an interface, or a whole pool.
+    pub(crate) reserved: Network,
+    /// The part that is known to be in use: an address, a bridge's network, or the start of a pool.
+    pub(crate) occupied: Network,
+    pub(crate) description: String,
+}
+
+/// Returns the networks of all hosts and of their bridges, including those that the run creates.
+pub(crate) fn used(hosts: &Hosts) -> Vec<UsedNetwork> {
+    let mut found = Vec::new();
+    for (host, facts) in hosts.facts() {
+        let settings = settings_of(&hosts.run, host, facts);
+        let ranges = ranges(&settings, &own_addresses(facts), bridges(&hosts.run).len());
+        // `bip` replaces the current network of the default bridge.
+        let has_bip = settings.contains_key(BIP);
+        for one in &facts.network.addresses {
+            if has_bip && one.interface == BRIDGES[0] {
+                continue;
+            }
+            let address = Network::host(one.address);
+            let reserved = one.network.unwrap_or(address);
+            let (occupied, description) = if is_bridge(&one.interface) {
+                (reserved, format!("the bridge network {reserved}"))
+            } else {
+                (address, format!("the address {}", one.address))
+            };
+            found.push(UsedNetwork {
+                host,
+                reserved,
+                occupied,
+                description,
+            });
+        }
+        found.extend(ranges.into_iter().map(|range| UsedNetwork {
+            host,
+            reserved: range.network,
+            occupied: range.start(),
+            description: format!("the bridge network {}", range.network),
+        }));
+    }
+    found
+}
+
+/// Returns the bridges that each node has. The last of [`BRIDGES`] belongs to MKE.
+fn bridges(run: &Run) -> &'static [&'static str] {
+    if run.has(Stack::Mke) {
+        &BRIDGES
+    } else {
+        &BRIDGES[..2]
+    }
 }
 
 /// Returns whether the configured pools cannot give each bridge a subnet.
-fn lacks_subnets(ranges: &[Range]) -> bool {
+fn lacks_subnets(ranges: &[Range], bridges: usize) -> bool {
     let subnets = ranges.iter().map(|range| range.subnets());
     ranges.iter().any(|range| range.size.is_some())
-        && subnets.fold(0, usize::saturating_add) < BRIDGES.len()
+        && subnets.fold(0, usize::saturating_add) < bridges
 }
 
-fn small_pools(names: &[&str]) -> Option<Finding> {
+fn small_pools(run: &Run, names: &[&str]) -> Option<Finding> {
     (!names.is_empty()).then(|| {
         CheckId::EngineNetwork.warning(
             None,
             format!(
                 "on {}, `{POOLS}` has too few subnets for the bridges {}",
                 phase::fold::some(names),
-                BRIDGES.join(", ")
+                bridges(run).join(", ")
             ),
             "add a pool in `mcrConfig`, or raise `size` to split a pool into more subnets",
         )
@@ -136,6 +194,14 @@ impl Range {
         })
     }
 
+    /// Returns the part that the first bridges take.
+    fn start(self) -> Network {
+        let size = self.size.and_then(|size| u32::try_from(size).ok());
+        size.map_or(self.network, |size| {
+            self.network.first_subnets(size, FIRST_BRIDGES)
+        })
+    }
+
     /// Returns whether a host with the addresses `own` would route `address` to a bridge.
     fn covers(self, address: IpAddr, own: &[IpAddr]) -> bool {
         let subnet = self
@@ -188,6 +254,12 @@ fn own_addresses(facts: &Facts) -> Vec<IpAddr> {
 }
 
 fn ranges_of(run: &Run, id: HostId, facts: &Facts) -> Vec<Range> {
+    let settings = settings_of(run, id, facts);
+    ranges(&settings, &own_addresses(facts), bridges(run).len())
+}
+
+/// Returns the settings of the engine after the run, from its file and its flags.
+fn settings_of(run: &Run, id: HostId, facts: &Facts) -> Map<String, Value> {
     let text = configure_mcr::planned_text(run, id, facts);
     let mut settings = next_start::parse(text.as_deref()).unwrap_or_default();
     for flag in service::planned(facts).flags() {
@@ -196,10 +268,10 @@ fn ranges_of(run: &Run, id: HostId, facts: &Facts) -> Vec<Range> {
             flag.value.into(),
         );
     }
-    ranges(&settings, &own_addresses(facts))
+    settings
 }
 
-fn ranges(settings: &Map<String, Value>, own: &[IpAddr]) -> Vec<Range> {
+fn ranges(settings: &Map<String, Value>, own: &[IpAddr], bridges: usize) -> Vec<Range> {
     let bip = settings
         .get(BIP)
         .and_then(|bip| Range::parse(bip.as_str()?, None));
@@ -217,7 +289,7 @@ fn ranges(settings: &Map<String, Value>, own: &[IpAddr]) -> Vec<Range> {
             !own.iter().any(|one| range.network.contains(*one))
                 && !bip.is_some_and(|bip| bip.network.overlaps(range.network))
         });
-        found.extend(free.take(BRIDGES.len() - usize::from(bip.is_some())));
+        found.extend(free.take(bridges - usize::from(bip.is_some())));
     }
     found
 }
@@ -274,7 +346,11 @@ mod tests {
             (pool, "10.8.1.1", "172.17.5.1", false),
         ] {
             let own = [own.parse().unwrap()];
-            let found = ranges(&serde_json::from_str(settings).unwrap(), &own);
+            let found = ranges(
+                &serde_json::from_str(settings).unwrap(),
+                &own,
+                BRIDGES.len(),
+            );
 
             let is_covered = found
                 .iter()

@@ -48,7 +48,8 @@ pub use swarm::{
     Availability, Node, NodePlatform, NodeRole, NodeState, Reachability, Swarm, SwarmState,
 };
 pub(crate) use swarm::{
-    LABEL_CLUSTER, LABEL_CONFIGURED, LABEL_DOWNTIME, LABEL_DRAINED, LABEL_KIND, LABEL_PENDING_HOOKS,
+    DATA_PATH_PORT, LABEL_CLUSTER, LABEL_CONFIGURED, LABEL_DOWNTIME, LABEL_DRAINED, LABEL_KIND,
+    LABEL_PENDING_HOOKS,
 };
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::string_enum::string_enum;
 
+/// The default UDP port of overlay networks.
+pub(crate) const DATA_PATH_PORT: u16 = 4789;
+
 /// The swarm membership of the local node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Swarm {
@@ -32,6 +35,9 @@ pub struct Swarm {
     /// The prefix length of the networks from those pools.
     #[serde(skip)]
     pub subnet_size: Option<u64>,
+    /// The UDP port of overlay networks. Only set on managers.
+    #[serde(skip)]
+    pub data_path_port: Option<u16>,
     /// Whether managers are locked after an engine restart. Only set on managers.
     #[serde(skip)]
     pub has_autolock: bool,

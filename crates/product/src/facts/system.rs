@@ -99,6 +99,9 @@ pub struct Network {
 pub struct InterfaceAddress {
     pub interface: String,
     pub address: std::net::IpAddr,
+    /// The address with its prefix length, if that is known.
+    #[serde(skip)]
+    pub network: Option<config::Network>,
 }
 
 /// The engine packages, and the packages that conflict with them.

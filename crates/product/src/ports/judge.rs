@@ -252,6 +252,7 @@ mod tests {
             is_tested: true,
             in_use: BTreeSet::new(),
             firewall: None,
+            data_path_port: None,
         };
         (0..count).map(peer).collect()
     }

@@ -20,7 +20,7 @@ use phase::{Failure, HostId};
 use rig::{Command, Host};
 use tokio::time::Instant;
 
-use crate::facts::Facts;
+use crate::facts::{DATA_PATH_PORT, Facts};
 pub use crate::ports::judge::{Closed, Untested};
 use crate::ports::routes::routes;
 use crate::run::Run;
@@ -82,7 +82,7 @@ const PORTS: &[Row] = &[
     (Port::tcp(443), On::Managers, By::All, For::Mke, ALWAYS),
     (Port::tcp(2376), On::Managers, By::Managers, For::Mke, ALWAYS),
     (Port::tcp(2377), On::Managers, By::All, For::Swarm, ALWAYS),
-    (Port::udp(4789), On::All, By::All, For::Swarm, ALWAYS),
+    (Port::udp(DATA_PATH_PORT), On::All, By::All, For::Swarm, ALWAYS),
     (Port::tcp(6443), On::Managers, By::All, For::Kubernetes, ALWAYS),
     (Port::tcp(6444), On::All, By::Itself, For::Kubernetes, ALWAYS),
     (Port::tcp(7946), On::All, By::All, For::Swarm, ALWAYS),
@@ -136,9 +136,14 @@ struct Need {
 }
 
 /// Returns all ports of the configured release.
-fn needs(config: &Config) -> Vec<Need> {
+fn needs(config: &Config, peers: &[Peer]) -> Vec<Need> {
     let release = config.mke.as_ref().map(|mke| &mke.version);
     let mut needs = needs_among(PORTS, config, release);
+    for need in &mut needs {
+        if need.port == Port::udp(DATA_PATH_PORT) {
+            need.port.number = data_path_port(config, peers);
+        }
+    }
     for need in needs_among(MONITORING_PORTS, config, release) {
         needs.push(Need {
             is_required: false,
@@ -146,6 +151,16 @@ fn needs(config: &Config) -> Vec<Need> {
         });
     }
     needs
+}
+
+/// Returns the port of the running swarm. The flag counts only if no manager reports one.
+fn data_path_port(config: &Config, peers: &[Peer]) -> u16 {
+    let running = peers.iter().find_map(|peer| peer.data_path_port);
+    let flag = config.mcr.swarm_install_flags.value("--data-path-port");
+    let configured = flag.and_then(|port| port.parse().ok());
+    // For the engine, 0 selects the default.
+    let configured = configured.filter(|port| *port != 0);
+    running.or(configured).unwrap_or(DATA_PATH_PORT)
 }
 
 /// Returns the ports of `table` for a `release` of MKE, or those of the swarm alone.
@@ -156,7 +171,6 @@ fn needs_among(table: &[Row], config: &Config, release: Option<&Version>) -> Vec
         .as_ref()
         .map_or(&no_flags, |mke| &mke.install_flags);
     let given = |flag: &str| flags.value(flag).and_then(|port| port.parse().ok());
-    let data_path = config.mcr.swarm_install_flags.value("--data-path-port");
     let is_used = |purpose: For| match purpose {
         For::Swarm | For::Mke | For::Optional => true,
         For::Kubernetes => !flags.is_on("--swarm-only"),
@@ -175,7 +189,6 @@ fn needs_among(table: &[Row], config: &Config, release: Option<&Version>) -> Vec
             (Port { number: 443, .. }, _) => config.mke.as_ref().map(Mke::controller_port),
             (Port { number: 2376, .. }, _) => given("--swarm-port"),
             (Port { number: 6443, .. }, _) => given("--kube-apiserver-port"),
-            (Port { number: 4789, .. }, _) => data_path.and_then(|port| port.parse().ok()),
             _ => None,
         };
         port.number = moved.unwrap_or(port.number);
@@ -255,6 +268,8 @@ struct Peer {
     /// The TCP ports that already have a listener.
     in_use: BTreeSet<u16>,
     firewall: Option<Firewall>,
+    /// The data path port of the swarm, if the host is one of its managers.
+    data_path_port: Option<u16>,
 }
 
 impl Peer {
@@ -266,6 +281,7 @@ impl Peer {
             is_tested: true,
             in_use: facts.network.listening.iter().copied().collect(),
             firewall: facts.network.firewall,
+            data_path_port: facts.swarm.data_path_port,
         }
     }
 }
@@ -333,7 +349,7 @@ async fn test_needs(run: &Run, parties: Vec<Participant>) -> Tested {
         peers.push(peer);
         lines.push((host, command));
     }
-    let routes = routes(&peers, &needs(&run.config));
+    let routes = routes(&peers, &needs(&run.config, &peers));
     let reports = session::test(&peers, &routes, lines).await;
     judge::judge(&peers, &routes, &reports, &|id| run.name(id).to_owned())
 }

@@ -88,6 +88,7 @@ mod tests {
             is_tested: true,
             in_use: BTreeSet::new(),
             firewall: None,
+            data_path_port: None,
         };
         (0..managers + workers).map(peer).collect()
     }

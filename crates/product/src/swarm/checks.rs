@@ -89,7 +89,7 @@ pub(crate) fn autolock(hosts: &Hosts) -> Option<Finding> {
 pub(crate) fn pod_network(hosts: &Hosts) -> Option<Finding> {
     let (config, cluster) = (&hosts.run.config, &hosts.cluster);
     if !cluster.has_swarm() {
-        if swarm::non_overlapping_pool(hosts).is_some() {
+        if swarm::address_pool::chosen(hosts).is_some() {
             return None;
         }
         let (pods, pool) = config.overlapping_networks(None)?;

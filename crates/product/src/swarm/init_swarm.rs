@@ -3,6 +3,7 @@
 use std::fmt;
 
 use async_trait::async_trait;
+use config::Stack;
 use phase::{
     Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step, StepKind,
 };
@@ -22,9 +23,12 @@ pub struct InitSwarmOnLeader {
     pub advertise: String,
     /// `mcr.swarmInstallFlags`, as shell words.
     pub flags: Vec<String>,
-    /// The address pool to use if the default pool overlaps with the pod network.
+    /// The address pool to use if the default pool overlaps with other networks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
+    /// What that pool avoids.
+    #[serde(skip)]
+    avoided: &'static str,
     /// User commands to run afterwards, without the leading `docker`.
     pub then: Vec<String>,
 }
@@ -33,10 +37,7 @@ impl fmt::Display for InitSwarmOnLeader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "create a swarm on {}", self.advertise)?;
         match &self.pool {
-            Some(pool) => write!(
-                f,
-                " with the address pool {pool}, beside the network of pods"
-            ),
+            Some(pool) => write!(f, " with the address pool {pool}, beside {}", self.avoided),
             None => Ok(()),
         }
     }
@@ -54,7 +55,11 @@ impl Phase<ClusterDomain> for InitSwarm {
         "Initialize the swarm"
     }
 
-    fn scope(&self, _: &Run, cluster: &Cluster) -> Scope {
+    fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
+        // The choice of the pool needs the networks of all hosts.
+        if !cluster.has_swarm() && !run.has(Stack::Mke) && !run.config.has_address_pool() {
+            return Scope::Together(run.ids().collect());
+        }
         Scope::Together(cluster.leader.into_iter().collect())
     }
 
@@ -64,6 +69,9 @@ impl Phase<ClusterDomain> for InitSwarm {
         }
         let reason = "no manager can report whether a swarm exists";
         Plan::for_each(hosts, reason, |leader, host| {
+            if Some(leader) != hosts.cluster.leader {
+                return None;
+            }
             // The engine is down, so its swarm state is unknown until it has been started.
             if host.facts.swarm.state == SwarmState::Unknown {
                 return None;
@@ -72,7 +80,12 @@ impl Phase<ClusterDomain> for InitSwarm {
             let change = InitSwarmOnLeader {
                 advertise: hosts.run.swarm_address(leader, &host.facts),
                 flags: mcr.swarm_install_flags.shell_words(),
-                pool: swarm::non_overlapping_pool(hosts),
+                pool: swarm::address_pool::chosen(hosts),
+                avoided: if hosts.run.has(Stack::Mke) {
+                    "the network of pods"
+                } else {
+                    "the networks of the hosts"
+                },
                 then: mcr.swarm_update_commands.clone(),
             };
             let why = "no manager is in a swarm";

@@ -1,6 +1,7 @@
 //! The Docker swarm: creating, joining and leaving it, labelling and removing nodes, health gates,
 //! and membership checks. This file implements the init, join and leave commands.
 
+pub(crate) mod address_pool;
 pub(crate) mod checks;
 pub(crate) mod cluster_kind;
 pub(crate) mod cluster_name;
@@ -17,6 +18,7 @@ pub(crate) mod markers;
 pub(crate) mod msr_ucp_url;
 pub(crate) mod node;
 pub(crate) mod node_changes;
+pub(crate) mod node_flags;
 pub(crate) mod nodes;
 pub(crate) mod pool_flags;
 pub(crate) mod prune;
@@ -34,10 +36,10 @@ use tokio::sync::OnceCell;
 
 use crate::discovery::read_membership;
 use crate::facts::{Facts, Swarm, SwarmState};
+use crate::run::ClusterDomain;
 use crate::run::failure::{explain, explain_or};
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::run_with_retry;
-use crate::run::{ClusterDomain, Hosts};
 use crate::tool::messages::{JOIN_IN_PROGRESS, contains_any};
 
 /// Timeout for a node to join. If 30 hosts join at the same time, some take a minute.
@@ -57,12 +59,6 @@ const INIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Prints the manager join token, then the worker join token.
 const TOKENS: &str = include_str!("scripts/read_join_tokens.sh");
-
-/// Returns an address pool for a new swarm, if the default pool overlaps with the pod network.
-pub fn non_overlapping_pool(hosts: &Hosts) -> Option<String> {
-    let addresses = &hosts.cluster.addresses;
-    hosts.run.config.non_overlapping_pool(addresses)
-}
 
 /// Creates a swarm on a manager. `flags` are the user's flags, as shell text.
 pub async fn init(manager: &LinuxHost, advertise: &str, flags: &[String]) -> Result<(), Failure> {

@@ -54,9 +54,7 @@ async fn adopting_a_swarm_restarts_nothing_and_keeps_its_settings() {
         .await;
     }
     site.on("m1", "docker swarm init").await;
-    let token = site
-        .fleet
-        .world(|world| world.swarm(0).tokens.token(false));
+    let token = site.fleet.world(|world| world.swarm(0).tokens.token(false));
     site.on(
         "w1",
         &format!("docker swarm join --token {token} 10.77.1.1:2377"),

@@ -2,5 +2,6 @@
 
 mod addresses;
 mod labels;
+mod networks;
 mod pruned_hosts;
 mod roles;

@@ -34,6 +34,8 @@ pub struct Adopted {
     pub packages: Vec<String>,
     /// The base URL of the package repositories, unless it is the vendor's.
     pub repo_url: Option<String>,
+    /// The flags of `docker swarm init` that differ from the defaults, as far as they are read.
+    pub swarm_flags: Vec<String>,
     /// `None` for a plain swarm.
     pub mke_version: Option<String>,
     pub mke_flags: Vec<String>,

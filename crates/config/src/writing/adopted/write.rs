@@ -225,9 +225,17 @@ fn products(lines: &mut Lines, adopted: &Adopted) {
             "New hosts get these packages. Add their repository with `files`.",
         );
         lines.tree(4, &tree(&json!({ "packages": adopted.packages })));
+    } else if !adopted.swarm_flags.is_empty() {
+        lines.line(2, "mcr:");
     }
     if let Some(url) = &adopted.repo_url {
         lines.tree(4, &tree(&json!({ "repoURL": url })));
+    }
+    if !adopted.swarm_flags.is_empty() {
+        lines.tree(
+            4,
+            &tree(&json!({ "swarmInstallFlags": adopted.swarm_flags })),
+        );
     }
     let Some(version) = &adopted.mke_version else {
         return;

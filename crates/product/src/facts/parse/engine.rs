@@ -10,8 +10,8 @@ use crate::facts::parse::part::{Part, hashes};
 use crate::facts::parse::unknown::{failed_parts, why_failed};
 use crate::facts::swarm::SWARM_NOT_LISTED;
 use crate::facts::{
-    Cause, Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost, Node,
-    NodePlatform, Swarm, UnitState,
+    Cause, DATA_PATH_PORT, Engine, EngineState, Facts, InstallerContainer, MkeOnHost, MsrOnHost,
+    Node, NodePlatform, Swarm, UnitState,
 };
 use crate::tool::names::{
     MKE_ETCD, MKE_KUBELET, MKE_MANAGER_AGENTS, MKE_PREFIX, MKE_PROXY, MKE_WINDOWS_AGENT_IMAGE,
@@ -162,6 +162,11 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         subnet_size: value
             .pointer("/Swarm/Cluster/SubnetSize")
             .and_then(Value::as_u64),
+        data_path_port: value
+            .pointer("/Swarm/Cluster/DataPathPort")
+            .and_then(|port| u16::try_from(port.as_u64()?).ok())
+            // A swarm that is older than the setting reports 0.
+            .map(|port| if port == 0 { DATA_PATH_PORT } else { port }),
         address_pools: value
             .pointer("/Swarm/Cluster/DefaultAddrPool")
             .and_then(|pools| serde_json::from_value(pools.clone()).ok())

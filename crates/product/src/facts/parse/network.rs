@@ -14,10 +14,14 @@ pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
             let mut words = line.split_whitespace().skip(1);
             let interface = words.next()?.split('@').next()?.to_owned();
             let family = words.next()?;
-            let address = words.next()?.split('/').next()?.parse().ok()?;
-            family
-                .starts_with("inet")
-                .then_some(InterfaceAddress { interface, address })
+            let text = words.next()?;
+            let address = text.split('/').next()?.parse().ok()?;
+            let network = config::Network::parse(text);
+            family.starts_with("inet").then_some(InterfaceAddress {
+                interface,
+                address,
+                network,
+            })
         })
         .collect()
 }

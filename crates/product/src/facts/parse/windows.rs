@@ -225,6 +225,7 @@ fn network(facts: &mut Facts, seen: &[RawAddress], question: &ParseContext<'_>) 
         .map(|one| InterfaceAddress {
             interface: plain(&one.interface),
             address: one.address,
+            network: None,
         })
         .collect();
     let is_of_engine = |name: &str| name.starts_with("HNS") || name == "nat";

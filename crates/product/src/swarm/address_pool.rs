@@ -1,0 +1,79 @@
+//! Keeps the networks of a new swarm away from the hosts and their bridges. A container cannot reach a
+//! machine whose address is inside one of its networks, and the pool cannot be changed later.
+
+use config::{Network, Stack};
+use phase::Finding;
+
+use crate::check_id::CheckId;
+use crate::engine::networks::{self, UsedNetwork};
+use crate::run::Hosts;
+
+/// The default pool is kept if this many of its networks are free.
+const FREE_NETWORKS: u32 = 256;
+
+/// A warning covers only this many networks. Many sites have hosts somewhere in 10.0.0.0/8, which few
+/// swarms ever fill.
+const FIRST_NETWORKS: u32 = 16;
+
+/// Returns the pool for a new swarm, unless the flags or the engine's default apply.
+///
+/// Without MKE, `hosts` must contain all hosts.
+pub(super) fn chosen(hosts: &Hosts) -> Option<String> {
+    let config = &hosts.run.config;
+    // Saved plans and rebuilt clusters of MKE keep the pool that earlier releases gave them.
+    if hosts.run.has(Stack::Mke) {
+        return config.non_overlapping_pool(&hosts.cluster.addresses);
+    }
+    if config.has_address_pool() {
+        return None;
+    }
+    let default = config.first_swarm_networks(None, FREE_NETWORKS);
+    for taken in candidates_to_avoid(&networks::used(hosts)) {
+        let is_taken = |own: &Network| taken.iter().any(|one| one.overlaps(*own));
+        if !default.iter().any(is_taken) {
+            return None;
+        }
+        if let Some(pool) = config.free_pool(&taken) {
+            return Some(pool);
+        }
+    }
+    None
+}
+
+/// Warns if the first networks of a new swarm would overlap a host or a bridge.
+pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
+    if hosts.cluster.has_swarm() {
+        return None;
+    }
+    let config = &hosts.run.config;
+    let used = networks::used(hosts);
+    let first = config.first_swarm_networks(chosen(hosts).as_deref(), FIRST_NETWORKS);
+    let (first, covered) = first.into_iter().find_map(|first| {
+        let covered = used.iter().find(|one| one.occupied.overlaps(first))?;
+        Some((first, covered))
+    })?;
+    let mut candidates = candidates_to_avoid(&used).into_iter();
+    let example = candidates.find_map(|taken| config.free_pool(&taken));
+    let example = example.map_or_else(String::new, |pool| format!(", for example {pool}"));
+    Some(CheckId::AddressPool.warning(
+        None,
+        format!(
+            "the swarm would take `ingress` and its next networks from {first}, which overlaps {} \
+             of {}",
+            covered.description,
+            hosts.run.name(covered.host)
+        ),
+        format!(
+            "set `--default-addr-pool` in `spec.mcr.swarmInstallFlags` to a network that your site \
+             does not use{example}. The pool cannot be changed later"
+        ),
+    ))
+}
+
+/// Returns the networks to avoid, and then those that suffice if the former leave no room.
+fn candidates_to_avoid(used: &[UsedNetwork]) -> [Vec<Network>; 2] {
+    [
+        used.iter().map(|one| one.reserved).collect(),
+        used.iter().map(|one| one.occupied).collect(),
+    ]
+}
