@@ -5,7 +5,9 @@
 //! | `reading` | reads the configuration and other input files |
 //! | `configuration` | loads the configuration for a command |
 //! | `registries` | registry credentials from the environment |
+//! | `command_secrets` | the secrets in the commands of `exec` and `roll` |
 
+pub(crate) mod command_secrets;
 pub(crate) mod configuration;
 pub(crate) mod reading;
 pub(crate) mod registries;

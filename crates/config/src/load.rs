@@ -166,6 +166,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         update,
         backup,
         document,
+        added_secrets: Vec::new(),
     };
     Ok(Loaded {
         config,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::event::Event;
+use crate::event::{Envelope, Event};
 use crate::failure::Failure;
 use crate::plan::{Edit, HASH, PlanReport, PlannedStep, RecordedEdit, is_hash};
 
@@ -21,6 +21,19 @@ pub struct Redaction(Option<Arc<Replace>>);
 impl Redaction {
     pub fn new(replace: impl Fn(&str) -> Cow<'_, str> + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(replace)))
+    }
+
+    /// Redacts an event that was read from a file. Its run may not have known these secrets.
+    pub fn stored(&self, envelope: &mut Envelope) {
+        self.event(&mut envelope.event);
+        if let Event::CommandStarted { command: text, .. }
+        | Event::OutputLine { line: text, .. }
+        | Event::CommandFinished { status: text, .. } = &mut envelope.event
+        {
+            self.texts([text]);
+        }
+        let next = envelope.annotations.next.iter_mut();
+        self.texts(next.map(|next| &mut next.command));
     }
 
     pub(crate) fn event(&self, event: &mut Event) {

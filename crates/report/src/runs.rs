@@ -120,11 +120,11 @@ impl StoredRun {
         is_in_progress(&self.events())
     }
 
-    /// Reads the summary of the run from its event log.
-    pub fn glance(&self) -> io::Result<RunSummary> {
+    /// Reads the summary of the run from its event log. `redact` sees each event first.
+    pub fn glance(&self, mut redact: impl FnMut(&mut Envelope)) -> io::Result<RunSummary> {
         let mut file = BufReader::new(File::open(self.events())?);
         let mut history = History::default();
-        lines(&mut file, |line| skim(&mut history, line))?;
+        lines(&mut file, |line| skim(&mut history, line, &mut redact))?;
         let hosts = history
             .changed_hosts()
             .into_iter()
@@ -157,7 +157,7 @@ impl StoredRun {
 
 /// Applies one line of an event log. Of command output, which is most of the log, and of a line
 /// that was cut off, only the timestamp is read.
-fn skim(history: &mut History, line: &[u8]) {
+fn skim(history: &mut History, line: &[u8], redact: &mut dyn FnMut(&mut Envelope)) {
     let start = String::from_utf8_lossy(&line[..line.len().min(120)]);
     let time = start.split_once("\"at_ms\":").map(|(_, rest)| rest);
     let time = time.and_then(|rest| rest.split(|char: char| !char.is_ascii_digit()).next());
@@ -165,8 +165,9 @@ fn skim(history: &mut History, line: &[u8]) {
         history.fold.at_ms = at_ms;
     }
     if !start.contains("\"output-line\"")
-        && let Ok(envelope) = localfile::parse_json::<Envelope>(&String::from_utf8_lossy(line))
+        && let Ok(mut envelope) = localfile::parse_json::<Envelope>(&String::from_utf8_lossy(line))
     {
+        redact(&mut envelope);
         history.apply(&envelope);
     }
 }

@@ -8,9 +8,11 @@ use clap::Args;
 use config::Suggest;
 use report::page::{History, RunStatus, events, html};
 use report::runs::{Category, StoredRun, is_in_progress};
+use rig::redact::Redactor;
 
 use super::runs::all;
 use crate::error::{self, CliError};
+use crate::input::command_secrets::StoredSecrets;
 use crate::options::Common;
 use crate::output::destination::Destination;
 use crate::signals::interruptible;
@@ -42,7 +44,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
     let path = find(world, arguments)?;
     world.files.claim(&path);
     let beside = path.with_file_name(NAME);
-    let (page, unread) = interruptible(world, move || page(&path)).await??;
+    let (page, unread) = interruptible(world, move || page(&path, &Redactor::new())).await??;
     if unread > 0 {
         world.say(&format!(
             "warning: the report omits lines that are too long, or are not known events: {unread}"
@@ -57,7 +59,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
 }
 
 /// Renders the report from an event file. Also returns the number of lines that it omits.
-pub(crate) fn page(path: &Path) -> Result<(String, u64), CliError> {
+///
+/// Adds the secrets of the run's own command to `redactor`.
+pub(crate) fn page(path: &Path, redactor: &Redactor) -> Result<(String, u64), CliError> {
     let unreadable = |source| CliError::Local {
         what: format!("cannot read `{}`", path.display()),
         source,
@@ -70,7 +74,11 @@ pub(crate) fn page(path: &Path) -> Result<(String, u64), CliError> {
     // Pipes and devices report no size.
     let mut file = BufReader::new(file).take(MAX_EVENTS_SIZE + 1);
     let mut history = History::default();
-    let understood = events(&mut file, |envelope| history.apply(envelope));
+    let mut secrets = StoredSecrets::new(redactor.clone());
+    let understood = events(&mut file, |envelope| {
+        secrets.redact(envelope);
+        history.apply(envelope);
+    });
     let understood = understood.map_err(unreadable)?;
     if file.limit() == 0 {
         return Err(too_large());

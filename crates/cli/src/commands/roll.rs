@@ -13,19 +13,22 @@ use product::maintenance::roll::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
 use product::workloads::{self, Hold};
-use rig::redact::Redactor;
 
 use crate::error::CliError;
 use crate::hosts::selection;
+use crate::input::command_secrets::{self, is_pasteable};
 use crate::input::configuration;
 use crate::options::{
     ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, nonzero_duration,
 };
 use crate::run::session::{self, Request};
-use crate::run::{connecting, consent, outcome};
+use crate::run::{consent, outcome};
 use crate::world::World;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+/// The instruction that replaces a resume command which cannot be pasted.
+const REPEAT_ORIGINAL: &str = "repeat your original command";
 
 #[derive(Debug, Clone, Args)]
 #[command(group(ArgGroup::new("work").args(["reboot", "program"]).required(true).multiple(true)))]
@@ -103,11 +106,9 @@ impl RollWork {
 pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<u8, CliError> {
     let work = &arguments.work;
     check_command(&work.program)?;
-    let config = configuration::load(world, &arguments.cluster, Reads::WithoutFiles).await?;
-    check_program(
-        &work.program,
-        &connecting::redactor(&arguments.cluster, &config, &[]),
-    )?;
+    let mut config = configuration::load(world, &arguments.cluster, Reads::WithoutFiles).await?;
+    command_secrets::hide(world, &mut config, &work.program);
+    check_program(&config.masked_command(&work.program))?;
     let only = selection::chosen(&config, &arguments.only)?;
     let asks = !arguments.dry_run && !arguments.yes;
     // A host that is not selected need not answer. It then counts as down.
@@ -155,7 +156,11 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
                 false => finished.summary.fold.next().to_vec(),
             };
             for NextCommand { why, command } in next {
-                world.say(&format!("{why}:\n  {command}"));
+                if why.contains(REPEAT_ORIGINAL) {
+                    world.say(&format!("{why}."));
+                } else {
+                    world.say(&format!("{why}:\n  {command}"));
+                }
             }
         }
     }
@@ -181,8 +186,8 @@ fn check_command(words: &[String]) -> Result<(), CliError> {
 
 /// Refuses a script in the place of a program, which would fail only after the first drain. A path
 /// may contain spaces.
-fn check_program(words: &[String], redactor: &Redactor) -> Result<(), CliError> {
-    let [script] = words else { return Ok(()) };
+fn check_program(masked: &[String]) -> Result<(), CliError> {
+    let [script] = masked else { return Ok(()) };
     let Some((first, rest)) = script.trim().split_once(char::is_whitespace) else {
         return Ok(());
     };
@@ -191,8 +196,13 @@ fn check_program(words: &[String], redactor: &Redactor) -> Result<(), CliError> 
         return Ok(());
     }
     let message = "the command is a single argument, so it would be run as the name of a program";
-    let line = config::LocalShell::OWN.line(vec!["--", "sh", "-c", &redactor.apply(script)]);
-    Err(CliError::Usage(message.to_owned()).hint(format!("to run it in a shell, use `{line}`")))
+    let hint = if is_pasteable(script) {
+        let line = config::LocalShell::OWN.line(vec!["--", "sh", "-c", script]);
+        format!("to run it in a shell, use `{line}`")
+    } else {
+        "to run it in a shell, put `sh -c` before it".to_owned()
+    };
+    Err(CliError::Usage(message.to_owned()).hint(hint))
 }
 
 /// Returns the commands that complete an incomplete run.
@@ -264,6 +274,7 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     }
     let work = RollWork {
         reboot: arguments.work.reboot || remaining.needs_reboots,
+        program: run.config.masked_command(&arguments.work.program),
         ..arguments.work.clone()
     };
     let reboot = RollWork {
@@ -304,16 +315,21 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     ];
     for (title, hosts, work) in groups {
         if !hosts.is_empty() {
-            next.push(NextCommand {
-                why: title.to_owned(),
-                command: command_line(run, arguments, hosts, work),
-            });
+            next.push(resume(run, arguments, title, hosts, work));
         }
     }
     next
 }
 
-fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &RollWork) -> String {
+/// Returns the command that does `work` on `hosts`. If it cannot be pasted, its title says what to
+/// do instead.
+fn resume(
+    run: &Run,
+    arguments: &RollArguments,
+    title: &str,
+    hosts: &[HostId],
+    work: &RollWork,
+) -> NextCommand {
     let names: Vec<&str> = hosts.iter().map(|id| run.name(*id)).collect();
     let options = RunOptions {
         break_lock: false,
@@ -325,8 +341,16 @@ fn command_line(run: &Run, arguments: &RollArguments, hosts: &[HostId], work: &R
     }
     words.extend(arguments.yes.then(|| "--yes".to_owned()));
     words.extend(work.words());
-    run.config.command_line(Suggest::Roll {
+    let command = run.config.command_line(Suggest::Roll {
         only: &names,
         options: &words,
-    })
+    });
+    let mut why = title.to_owned();
+    if !work.program.iter().all(|word| is_pasteable(word)) {
+        let only = names.join(",");
+        let adds_reboot = work.reboot && !arguments.work.reboot;
+        let reboot = if adds_reboot { " --reboot" } else { "" };
+        why = format!("{why}, {REPEAT_ORIGINAL} with `--only {only}{reboot}`");
+    }
+    NextCommand { why, command }
 }

@@ -12,9 +12,11 @@ use report::elapsed::Elapsed;
 use report::phrases::count;
 use report::printable::fit;
 use report::runs::{Category, Retention, RunSummary, StoredRun, old};
+use rig::redact::Redactor;
 use serde_json::json;
 
 use crate::error::{self, CliError};
+use crate::input::command_secrets::StoredSecrets;
 use crate::input::reading;
 use crate::options::{Common, OutputFormat};
 use crate::output;
@@ -130,6 +132,12 @@ pub(super) fn all(world: &World) -> Result<Vec<StoredRun>, CliError> {
     }
 }
 
+/// Reads the summary of a run, unless its events are unreadable.
+fn glance(run: &StoredRun) -> Option<RunSummary> {
+    let mut secrets = StoredSecrets::new(Redactor::new());
+    run.glance(|envelope| secrets.redact(envelope)).ok()
+}
+
 /// Returns a short label for the state of a run.
 fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
     match glance.map(|glance| glance.ending) {
@@ -146,7 +154,7 @@ fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
 }
 
 fn table(world: &World, runs: &[&StoredRun]) -> String {
-    let glances = Vec::from_iter(runs.iter().map(|run| run.glance().ok()));
+    let glances = Vec::from_iter(runs.iter().map(|run| glance(run)));
     // On a narrow terminal, the last two columns form a second table, beside the time.
     let operators = glances.iter().flatten().flat_map(|glance| &glance.operator);
     let used = "2026-01-12 10:15    ".len()
@@ -190,7 +198,7 @@ fn table(world: &World, runs: &[&StoredRun]) -> String {
 }
 
 fn data(run: &StoredRun) -> serde_json::Value {
-    let glance = run.glance().ok();
+    let glance = glance(run);
     json!({
         "id": run.id,
         "started_at": run.started_at.to_string(),

@@ -109,6 +109,8 @@ fn add_runs(bundle: &SupportBundle, all: &[StoredRun], redactor: &Redactor) {
             .file_name()
             .unwrap_or_default()
             .to_string_lossy();
+        // This also finds the secrets in the run's command, which the other files contain, too.
+        let page = reports::page(&run.events(), redactor);
         for file in ["launchpad.log", "events.jsonl"] {
             let member = format!("runs/{name}/{file}");
             match textfile::read_bytes(&run.directory.join(file), MAX_FILE_SIZE) {
@@ -117,7 +119,7 @@ fn add_runs(bundle: &SupportBundle, all: &[StoredRun], redactor: &Redactor) {
                 Err(error) => bundle.record_missing(&member, &error.to_string()),
             }
         }
-        if let Ok((page, _)) = reports::page(&run.events()) {
+        if let Ok((page, _)) = page {
             let page = redacted(page.as_bytes(), redactor);
             bundle.add(&format!("runs/{name}/report.html"), page.as_bytes());
         }

@@ -48,6 +48,16 @@ pub(crate) fn logins(
     logins.collect()
 }
 
+/// Returns all registry passwords in the environment, even those that no run needs.
+pub(crate) fn passwords(variable: &Variable<'_>) -> Vec<String> {
+    let names = ["", "MKE_", "MSR_"].map(|prefix| format!("{prefix}REGISTRY_PASSWORD"));
+    let values = names.iter().filter_map(|name| variable(name));
+    values
+        .map(config::without_line_end)
+        .map(str::to_owned)
+        .collect()
+}
+
 /// Reads the credentials from the variables with the given prefix, if they are set.
 fn login(
     variable: &Variable<'_>,

@@ -6,7 +6,7 @@ use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use secrecy::{ExposeSecret as _, SecretString};
 
 /// Minimum length of a secret that is masked inside a text, as in the redactor.
-const MIN_LENGTH: usize = 4;
+pub(crate) const MIN_LENGTH: usize = 4;
 
 /// The number of bytes of each secret that are indexed. A secret may be a whole file.
 const PREFIX: usize = 64;

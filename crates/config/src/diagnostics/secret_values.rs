@@ -83,6 +83,45 @@ pub(crate) fn in_text(text: &str) -> Vec<&str> {
     found
 }
 
+/// Returns the secrets in a program and its arguments, such as the command of `exec`.
+pub fn secrets_in_command(words: &[String]) -> Vec<String> {
+    // One argument may be a whole script or header, or only the value of the flag before it.
+    let within = words.iter().flat_map(|word| in_text(word));
+    let line: String = words.iter().map(|word| as_one_word(word)).collect();
+    let across = in_text(&line).into_iter().map(restore_punctuation);
+    let mut found = Vec::from_iter(within.map(str::to_owned).chain(across));
+    found.retain(|value| !value.contains(secret::REDACTED));
+    found.sort_unstable();
+    found.dedup();
+    found
+}
+
+/// Characters that would end or expand a word in a script, but are literal in an argument.
+const PUNCTUATION: [char; 8] = ['"', '\'', '&', ';', ',', '|', '$', '`'];
+
+/// The start of the private-use characters that stand in for [`PUNCTUATION`].
+const STAND_INS: u32 = 0xf_0000;
+
+/// Formats an argument, after a space, so that [`in_text`] reads it as one word. Shell quoting would
+/// not do: it hides the flag in `'-pa&b'`, and splits a value that contains quotes.
+fn as_one_word(word: &str) -> String {
+    if word.contains(char::is_whitespace) {
+        let quote = if word.contains('\'') { '"' } else { '\'' };
+        return format!(" {quote}{word}{quote}");
+    }
+    let stand_in =
+        |c: char| char::from_u32(STAND_INS + u32::from(c)).filter(|_| PUNCTUATION.contains(&c));
+    let chars = word.chars().map(|c| stand_in(c).unwrap_or(c));
+    format!(" {}", String::from_iter(chars))
+}
+
+fn restore_punctuation(value: &str) -> String {
+    let original = |c: char| {
+        char::from_u32(u32::from(c).checked_sub(STAND_INS)?).filter(|c| PUNCTUATION.contains(c))
+    };
+    value.chars().map(|c| original(c).unwrap_or(c)).collect()
+}
+
 fn ends_word(c: char) -> bool {
     c.is_whitespace() || "\"'&;,".contains(c)
 }
@@ -218,6 +257,38 @@ fn unquoted(text: &str, ends_value: fn(char) -> bool) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_whole_secrets_in_arguments() {
+        for (words, secrets) in [
+            (
+                &["docker", "login", "-p", "a&b;c'd\"e"][..],
+                &["a&b;c'd\"e"][..],
+            ),
+            (&["docker", "login", "-p", "it's two"], &["it's two"]),
+            (&["mysql", "-uroot", "-p$ecret,1"], &["$ecret,1"]),
+            (&["curl", "--user", "ci:pa|ssw", "host"], &["pa|ssw"]),
+            (
+                &[
+                    "curl",
+                    "-H",
+                    "Authorization: Basic Ym9iOng=",
+                    "https://host",
+                ],
+                &["Ym9iOng="],
+            ),
+            (&["sh", "-c", "TOKEN=s3cr3t run && other"], &["s3cr3t"]),
+            (&["sh", "-c", "curl --user ci:$PASSWORD host"], &[]),
+            (
+                &["docker", "swarm", "join-token", "--rotate", "manager"],
+                &[],
+            ),
+            (&["docker", "login", "-p", "[REDACTED]"], &[]),
+        ] {
+            let words = Vec::from_iter(words.iter().copied().map(str::to_owned));
+            assert_eq!(secrets_in_command(&words), secrets, "{words:?}");
+        }
+    }
 
     #[test]
     fn finds_assigned_secrets_but_not_references_to_them() {

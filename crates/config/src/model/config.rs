@@ -56,6 +56,8 @@ pub struct Config {
     pub backup: Backup,
     /// The source document.
     pub(crate) document: Arc<Document>,
+    /// Secrets from outside the document; see [`Config::add_secrets`].
+    pub(crate) added_secrets: Vec<SecretString>,
 }
 
 /// Cluster-wide settings (`spec.cluster`).
@@ -182,6 +184,7 @@ impl Config {
         }
         let mut found: Vec<SecretString> = whole.into_iter().flatten().cloned().collect();
         found.extend(self.document.embedded.values.iter().cloned());
+        found.extend(self.added_secrets.iter().cloned());
         texts.extend(flags.into_iter().flat_map(Flags::secrets));
         for host in &self.hosts {
             texts.extend(host.sudo_password.as_ref().map(|it| it.expose_secret()));
@@ -203,6 +206,12 @@ impl Config {
         texts.dedup();
         found.extend(texts.into_iter().map(SecretString::from));
         found
+    }
+
+    /// Adds secrets from outside the document, such as those of a command line, to [`Self::secrets`].
+    pub fn add_secrets(&mut self, secrets: impl IntoIterator<Item = String>) {
+        self.added_secrets
+            .extend(secrets.into_iter().map(SecretString::from));
     }
 
     /// Returns whether an environment variable supplies one of launchpad's own passwords or licenses.

@@ -6,10 +6,11 @@
 
 use std::cmp::Reverse;
 
+use secrecy::ExposeSecret as _;
 use serde_json::Value;
 
 use crate::diagnostics::secret::{self, REDACTED, is_secret_text};
-use crate::diagnostics::secret_set::SecretSet;
+use crate::diagnostics::secret_set::{self, SecretSet};
 use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_text, is_secret_label};
 use crate::model::config::Config;
 use crate::model::host::Host;
@@ -60,6 +61,25 @@ impl Config {
         mask_words(&self.without_secrets(text), str::to_owned)
     }
 
+    /// Masks a program and its arguments like a hook. Quote the result, not the input: quoting can
+    /// change the spelling of a secret.
+    pub fn masked_command(&self, words: &[String]) -> Vec<String> {
+        let mut previous = "";
+        let mut shown = Vec::new();
+        for word in words {
+            let first = word.split_whitespace().next().unwrap_or_default();
+            let masked = self.masked(word);
+            let is_value = !is_secret_text(first) && follows_secret_name(previous, first);
+            shown.push(if is_value && !masked.contains(REDACTED) {
+                REDACTED.to_owned()
+            } else {
+                masked
+            });
+            previous = word.split_whitespace().next_back().unwrap_or_default();
+        }
+        shown
+    }
+
     /// Masks a log of a host, or the output of a command such as `docker info`. `settings` is the
     /// host's daemon.json, which may hold former secrets.
     pub fn masked_output(&self, host: &Host, settings: &Value, output: &str) -> String {
@@ -90,7 +110,11 @@ impl Config {
             .document
             .known_secrets
             .get_or_init(|| SecretSet::new(self.secrets()));
-        redact(text, known.occurring(text))
+        let added = self.added_secrets.iter().map(|it| it.expose_secret());
+        let mut found = known.occurring(text);
+        found.extend(added.filter(|secret| secret.len() >= secret_set::MIN_LENGTH));
+        found.sort_by_key(|secret| Reverse(secret.len()));
+        redact(text, found)
     }
 }
 
@@ -280,9 +304,7 @@ fn mask_words(text: &str, literal: fn(&str) -> String) -> String {
     for piece in text.split_inclusive(char::is_whitespace) {
         let word = piece.trim_end();
         let part = literal(word);
-        let follows_name =
-            !is_secret_text(previous) && is_secret_text(&format!(" {previous} {part}"));
-        let is_secret = is_secret_text(&part) || follows_name;
+        let is_secret = is_secret_text(&part) || follows_secret_name(previous, &part);
         match is_secret && !part.is_empty() && !word.contains(REDACTED) {
             true => shown.extend([REDACTED, &piece[word.len()..]]),
             false => shown.push_str(piece),
@@ -292,6 +314,15 @@ fn mask_words(text: &str, literal: fn(&str) -> String) -> String {
         }
     }
     shown
+}
+
+/// Returns whether `word` is the value of a name such as `--password` or `token:`.
+fn follows_secret_name(previous: &str, word: &str) -> bool {
+    // `docker swarm join-token` takes a role, and prints the token.
+    previous != "join-token"
+        && !word.starts_with("--")
+        && !is_secret_text(previous)
+        && is_secret_text(&format!(" {previous} {word}"))
 }
 
 #[cfg(test)]

@@ -128,7 +128,7 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
     let mut steps = Vec::new();
     if !job.command.is_empty() {
         let task = Task::Run {
-            command: rig::shell::show(job.command.iter().map(String::as_str)),
+            command: shown_command(run),
             is_elevated: job.is_elevated,
         };
         // Any command may restart the engine, for example by upgrading a package.
@@ -142,6 +142,12 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
         true => NodeStep::around_all(id, steps, why),
         false => steps,
     }
+}
+
+/// Formats the operator's command, masked like a hook.
+fn shown_command(run: &Run) -> String {
+    let words = run.config.masked_command(&run.roll().command);
+    rig::shell::show(words.iter().map(String::as_str))
 }
 
 async fn run_and_check(
@@ -170,7 +176,9 @@ async fn check_engine(
 
 async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     let (host, job) = (cx.run.host(id)?, cx.run.roll());
-    let command = Command::words(job.command.iter().cloned(), Effect::Change).timeout(job.timeout);
+    let command = Command::words(job.command.iter().cloned(), Effect::Change)
+        .title(shown_command(&cx.run))
+        .timeout(job.timeout);
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
     let environment = cx.run.environment(id).into_iter();
     let command = environment.fold(command, |command, (name, value)| command.env(name, value));
@@ -190,7 +198,7 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
     })?;
     if !ended.status.success() {
         let failure = Failure::new("the command failed").command(FailedCommand {
-            command: rig::shell::show(job.command.iter().map(String::as_str)),
+            command: shown_command(&cx.run),
             status: ended.status.to_string(),
             stderr_tail: last_lines(&ended.stderr),
         });

@@ -20,13 +20,16 @@ pub struct ParseCounts {
 }
 
 /// Calls `take` for each event in a file, in order. Fails only on I/O errors.
-pub fn events(mut file: impl BufRead, mut take: impl FnMut(&Envelope)) -> io::Result<ParseCounts> {
+pub fn events(
+    mut file: impl BufRead,
+    mut take: impl FnMut(&mut Envelope),
+) -> io::Result<ParseCounts> {
     let mut parse_counts = ParseCounts::default();
     lines(&mut file, |line| {
         match localfile::parse_json::<Envelope>(&String::from_utf8_lossy(line)) {
-            Ok(envelope) => {
+            Ok(mut envelope) => {
                 parse_counts.events += 1;
-                take(&envelope);
+                take(&mut envelope);
             }
             Err(_) if line.trim_ascii().is_empty() => {}
             // Later versions may add event kinds, and the last line may be truncated.

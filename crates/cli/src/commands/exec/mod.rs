@@ -15,7 +15,7 @@ mod terminal;
 use std::ffi::OsString;
 
 use clap::Args;
-use config::{Config, Reads};
+use config::Reads;
 use rig::ExitStatus;
 use rig::observer::OutputStream;
 
@@ -29,6 +29,7 @@ use crate::hosts::record::Record;
 use crate::hosts::results::{self, Ended, Outcome};
 use crate::hosts::selection::{Cardinality, SelectedHost};
 use crate::hosts::writer::Writer;
+use crate::input::command_secrets::{self, is_pasteable};
 use crate::input::configuration;
 use crate::options::{ClusterOptions, Common, HostSelection, OutputFormat, on};
 use crate::world::World;
@@ -68,7 +69,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     } else {
         Cardinality::Many
     };
-    let config = configuration::load(world, &arguments.cluster, Reads::Hosts).await?;
+    let mut config = configuration::load(world, &arguments.cluster, Reads::Hosts).await?;
+    command_secrets::hide(world, &mut config, &words);
+    let shown = config.masked_command(&words);
     let flags = (&arguments.common, &arguments.cluster);
     let (hosts, chosen) = reach::chosen(
         world,
@@ -84,7 +87,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
         writer.flush().await;
         return Ok(error::DONE);
     };
-    let action = action(&config, &words, arguments);
+    let action = action(&shown, arguments);
     if wants_terminal {
         let request = terminal::Request {
             command: &words,
@@ -109,6 +112,7 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     let job = Job {
         hosts: &hosts,
         command: &words,
+        masked_command: &shown,
         elevated: arguments.hosts.sudo,
         limit: arguments.hosts.limit(),
         input: &input,
@@ -121,10 +125,8 @@ pub(crate) async fn run(world: &mut World, arguments: &ExecArguments) -> Result<
     result
 }
 
-/// Describes the command for its record.
-fn action(config: &Config, words: &[String], arguments: &ExecArguments) -> String {
-    // Quoting can change the spelling of a secret, so it is masked first.
-    let words = Vec::from_iter(words.iter().map(|word| config.masked(word)));
+/// Describes the masked command for its record.
+fn action(words: &[String], arguments: &ExecArguments) -> String {
     let sudo = if arguments.hosts.sudo { "sudo " } else { "" };
     if words.is_empty() {
         return format!("{sudo}(interactive shell)");
@@ -155,7 +157,7 @@ async fn run_all(
     } else {
         let told = [
             results::summary(&done.outcomes),
-            hint(job.command, &done.outcomes),
+            hint(job.masked_command, &done.outcomes),
         ];
         for text in told.into_iter().flatten() {
             let line = format!("{text}\n").into_bytes();
@@ -176,6 +178,9 @@ fn hint(words: &[String], outcomes: &[Outcome]) -> Option<String> {
         |outcome: &Outcome| matches!(outcome.ended, Ended::Status(ExitStatus::Code(NOT_FOUND)));
     if !word.contains(char::is_whitespace) || !outcomes.iter().any(is_missing) {
         return None;
+    }
+    if !is_pasteable(word) {
+        return Some("  hint: to run a shell command line, put `sh -c` before it".to_owned());
     }
     let command = rig::shell::show(["sh", "-c", word.as_str()]);
     Some(format!(

@@ -26,6 +26,8 @@ pub(super) struct Job<'a> {
     pub(super) hosts: &'a Hosts,
     /// The command and its arguments.
     pub(super) command: &'a [String],
+    /// The same words, for display.
+    pub(super) masked_command: &'a [String],
     pub(super) elevated: bool,
     /// Per-host timeout.
     pub(super) limit: Option<Duration>,
@@ -83,7 +85,8 @@ impl Job<'_> {
             Ok(host) => host,
             Err(failure) => return Ended::Failed(Box::new(failure)),
         };
-        let command = Command::words(self.command.iter().cloned(), Effect::Change);
+        let title = rig::shell::show(self.masked_command.iter().map(String::as_str));
+        let command = Command::words(self.command.iter().cloned(), Effect::Change).title(title);
         let command = if self.elevated {
             command.elevated()
         } else {

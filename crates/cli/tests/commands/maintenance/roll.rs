@@ -483,13 +483,13 @@ async fn next_commands_are_recorded_without_secrets() {
 
     let ran = run(&fleet, CONFIG, &line).await;
 
-    let rest = "launchpad roll --only 10.77.1.11 --yes -- false [REDACTED]";
+    let rest = "launchpad roll --only 10.77.1.11 --yes -- false '[REDACTED]'";
     let result: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(result["next"][1]["command"], rest, "{result}");
     assert_has(&ran.log(), rest);
     assert_has(
         &ran.stderr,
-        "roll --only 10.77.1.11 --yes -- false [REDACTED]",
+        "repeat your original command with `--only 10.77.1.11`.",
     );
     assert!(!ran.stderr.contains(PASSWORD), "{}", ran.stderr);
     fleet.forget_counts();
@@ -497,6 +497,9 @@ async fn next_commands_are_recorded_without_secrets() {
     assert_eq!((pasted.status, sent(&fleet).0), (2, 0), "{}", pasted.stderr);
     let reported = run_in(ran.home, &fleet, CONFIG, "report").await;
     let files = reported.files();
-    assert_has(&files[Path::new(reported.stdout.trim())], rest);
+    assert_has(
+        &files[Path::new(reported.stdout.trim())],
+        "--only 10.77.1.11 --yes -- false",
+    );
     assert!(files.values().all(|text| !text.contains(PASSWORD)));
 }

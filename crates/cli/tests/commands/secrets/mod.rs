@@ -1,4 +1,5 @@
 //! Tests that secrets reach only the programs that need them.
 
+mod commands;
 mod files;
 mod leaks;

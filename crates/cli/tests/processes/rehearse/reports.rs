@@ -144,7 +144,7 @@ fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
         let run = runs
             .find(|run| run.kind == format!("rehearse-{command}"))
             .unwrap();
-        assert_eq!(run.glance().unwrap().changed.len(), hosts);
+        assert_eq!(run.glance(|_| ()).unwrap().changed.len(), hosts);
     }
 }
 
