@@ -62,6 +62,9 @@ impl<D: Domain> Admission<D> for () {}
 /// The id of the failure of a step after which the host is in service, but its workloads are not.
 pub const WORKLOAD_DOWN: &str = "workload-down";
 
+/// The start of a plan's notice about a configured change that the run leaves to a later one.
+pub const POSTPONED: &str = "Postponed: ";
+
 /// The product-specific types and rules that the manager is generic over.
 #[async_trait]
 pub trait Domain: Send + Sync + Sized + 'static {

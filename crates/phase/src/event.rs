@@ -45,6 +45,9 @@ pub struct Annotations {
     /// In [`Event::RunStarted`]: the configured role of each host, in the order of `hosts`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<String>,
+    /// In [`Event::RunStarted`]: the hosts that `--only` has selected. Empty without that flag.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
     /// In [`Event::RunFinished`]: the files of the backups that the run has made.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backups: Vec<String>,
@@ -75,7 +78,7 @@ pub struct PhaseName {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
-    /// The cluster matches the configuration.
+    /// All planned steps have succeeded.
     Done,
     /// The run computed a plan but did not execute it. The plan may be empty.
     Planned,

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use phase::domain::WORKLOAD_DOWN;
+use phase::domain::{POSTPONED, WORKLOAD_DOWN};
 use phase::event::{NextCommand, PhaseName};
 use phase::{Effect, Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
 use serde::{Deserialize, Serialize};
@@ -60,6 +60,8 @@ pub struct Fold {
     pub host_ms: BTreeMap<String, u64>,
     /// The hosts of the finished steps, including those that a step changes from another host.
     pub(crate) affected_hosts: BTreeSet<String>,
+    /// The notice of the latest plan about the changes that it leaves to a later run.
+    pub(crate) postponed: Option<String>,
     /// The stop reason, if the run is stopping.
     pub stopping: Option<String>,
     /// The result of the run, once it has ended.
@@ -81,6 +83,8 @@ pub struct Run {
     pub operator: Option<String>,
     /// Names of the hosts.
     pub hosts: Vec<String>,
+    /// The hosts that `--only` has selected. Empty without that flag, and in earlier releases.
+    pub only: Vec<String>,
     /// Whether the hosts are simulated. `None` in the events of earlier releases.
     pub is_rehearsal: Option<bool>,
     /// Whether the same command line continues the run, instead of repeating its work.
@@ -374,6 +378,12 @@ impl Fold {
         hosts
     }
 
+    /// Returns the hosts that `--only` has selected, or none without that flag.
+    pub(crate) fn only(&self) -> Vec<&str> {
+        let names = self.run.iter().flat_map(|run| &run.only);
+        names.map(String::as_str).collect()
+    }
+
     /// Returns the commands that complete the run, if it has ended and is not resumable.
     pub fn next(&self) -> &[NextCommand] {
         self.ended.as_ref().map_or(&[], |ended| &ended.next)
@@ -501,6 +511,7 @@ impl Fold {
             started_at: started_at.parse().ok(),
             operator: envelope.annotations.operator.clone(),
             hosts: hosts.clone(),
+            only: envelope.annotations.only.clone(),
             is_rehearsal: envelope.annotations.rehearsal,
             // Earlier releases did not record this, and had one such command.
             is_resumable: envelope.annotations.resumable.unwrap_or(command != "roll"),
@@ -514,6 +525,8 @@ impl Fold {
 
     fn take_plan(&mut self, plan: &PlanReport) {
         self.counts.plans += 1;
+        let mut notices = plan.general_notices.iter();
+        self.postponed = notices.find(|it| it.starts_with(POSTPONED)).cloned();
         for phase in &mut self.phases {
             // Keep the completed steps. The new plan replaces the pending ones.
             phase.hosts.retain(|_, steps| steps.done > 0);

@@ -29,6 +29,13 @@ pub fn lines(fold: &Fold) -> Vec<Line> {
     }
     lines.extend(excluded(fold));
     lines.extend(left_running(fold, ended));
+    if matches!(ended.ending, Ending::Done | Ending::Partial) {
+        lines.extend(
+            fold.postponed
+                .iter()
+                .map(|text| Line::info(printable(text))),
+        );
+    }
     lines.extend(slowest(fold, ended));
     lines.push(last_line(fold, ended));
     lines
@@ -153,6 +160,13 @@ fn last_line(fold: &Fold, ended: &Ended) -> Line {
         .map(|(host, _)| host.as_str())
         .collect();
     let (level, text) = match ended.ending {
+        Ending::Done if ended.steps_done == 0 && !fold.only().is_empty() => {
+            let hosts = counted_hosts(&fold.only());
+            (
+                Level::Info,
+                format!("Done in {took}: nothing to change on {hosts}"),
+            )
+        }
         Ending::Done if ended.steps_done == 0 => {
             (Level::Info, format!("Done in {took}: nothing to change"))
         }

@@ -260,6 +260,8 @@ fn annotations(
     let (policy, remaining) = (world.policy, request.remaining.clone());
     let operator = world.owner.clone();
     let roles = Vec::from_iter(run.ids().map(|id| run.role(id).to_string()));
+    let selected = run.inputs.only.iter().flatten();
+    let only = Vec::from_iter(selected.map(|id| run.name(*id).to_owned()));
     let store = request.backups.map(|it| Arc::clone(&it.store));
     // The hosts of the run hold the emitter.
     let run = Arc::downgrade(run);
@@ -268,6 +270,7 @@ fn annotations(
             resumable: Some(remaining.is_none()),
             operator: Some(operator.clone()),
             roles: roles.clone(),
+            only: only.clone(),
             ..policy.labels()
         },
         Event::RunFinished { ending, .. } => {

@@ -24,8 +24,8 @@ use crate::run::retry::retry;
 use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, cluster, has_pending_hooks, lock};
 use crate::safety::{self, needs, preconditions};
-use crate::swarm::install_settings;
 use crate::swarm::unlisted_nodes::is_slow;
+use crate::swarm::{install_settings, prune};
 use crate::workloads;
 use crate::workloads::wait::{all_workers, downtime};
 
@@ -118,6 +118,7 @@ impl Domain for ClusterDomain {
             .extend(install_settings::notices(start));
         plan.general_notices
             .extend(file_checks::skipped_notice(start));
+        plan.general_notices.extend(prune::postponed_notice(start));
     }
 
     fn witnesses(step: &AnyStep, hosts: &Hosts) -> Vec<HostId> {

@@ -60,7 +60,12 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
             None => ready += 1,
         }
         if owner.is_none() && is_complete {
-            let hint = prune::unlisted_hint(id, node);
+            let hint = if prune::is_selected(run, id, node) {
+                let apply = run.config.command_line(Suggest::Apply);
+                format!("its removal is pending: run `{apply}` when all hosts are reachable")
+            } else {
+                prune::unlisted_hint(id, node)
+            };
             let message = format!("the node is not in the configuration (node id {id})");
             problems.add(
                 Some(name),

@@ -2,12 +2,13 @@
 //! unlisted nodes that stay.
 
 use config::Role;
+use phase::domain::POSTPONED;
 use phase::phases::Severity;
 use phase::{Finding, Hazard, HostId};
 
 use crate::check_id::CheckId;
 use crate::facts::{Facts, Node};
-use crate::run::{Hosts, Run};
+use crate::run::{Hosts, Job, Run};
 use crate::swarm::unlisted_nodes::{about, orphans, presumed_node, removal};
 use crate::swarm::{LABEL_MANAGED, LABEL_MSR};
 
@@ -44,6 +45,40 @@ pub(crate) fn wanted(hosts: &Hosts) -> Vec<(&str, &Node)> {
 pub(crate) fn removed(hosts: &Hosts) -> Vec<String> {
     let nodes = wanted(hosts).into_iter();
     nodes.map(|(id, _)| id.to_owned()).collect()
+}
+
+/// Announces the removals that `apply` leaves to a later run.
+pub(crate) fn postponed_notice(hosts: &Hosts) -> Option<String> {
+    let run = &hosts.run;
+    if !matches!(run.inputs.job, Job::Apply(_)) {
+        return None;
+    }
+    let (due, until): (Vec<&Node>, _) = if run.ids().any(|id| hosts.facts_of(id).is_none()) {
+        // Only the nodes in `spec.cluster.remove` are known not to belong to a missing host.
+        let named = hosts
+            .cluster
+            .nodes
+            .iter()
+            .filter(|(id, _)| is_named(run, id));
+        (
+            named.map(|(_, node)| node).collect(),
+            "that reaches all hosts",
+        )
+    } else if run.inputs.only.is_some() {
+        let selected = orphans(hosts)
+            .into_iter()
+            .filter(|(id, node)| is_selected(run, id, node));
+        (selected.map(|(_, node)| node).collect(), "without `--only`")
+    } else {
+        return None;
+    };
+    let names = Vec::from_iter(due.iter().map(|node| node.hostname.as_str()));
+    (!names.is_empty()).then(|| {
+        format!(
+            "{POSTPONED}the removal of {} needs a run {until}.",
+            phase::fold::some(&names)
+        )
+    })
 }
 
 /// Returns the host that has an orphaned node's address. Such a host was wiped or left the swarm.

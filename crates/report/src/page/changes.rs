@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use phase::plan::{PlannedStep, RecordedEdit};
-use phase::{Effect, StepKind};
+use phase::{Effect, Ending, StepKind};
 
 use super::alike::{Alike, alike};
 use super::effects::hosts_text;
@@ -11,7 +11,8 @@ use super::headline::highlights;
 use super::history::{History, Work, disturbed};
 use super::markup::Markup;
 use crate::impact::Impact;
-use crate::phrases::count;
+use crate::phrases::{count, name_hosts};
+use crate::plan::Summary;
 
 /// Maximum number of rows, which is one for each host of a large cluster.
 const MAX_ROWS: usize = 1000;
@@ -24,6 +25,35 @@ pub(crate) fn summary(history: &History) -> String {
     if let Some(command) = &history.direct_command {
         return command.clone();
     }
+    let fold = &history.fold;
+    let mut parts = vec![pending(history).unwrap_or_else(|| executed(history))];
+    if !fold.only().is_empty() {
+        parts.push(format!("only {}", name_hosts(&fold.only())));
+    }
+    if let hosts @ 1.. = fold.excluded.len() {
+        parts.push(format!("{} left out", count(hosts, "host")));
+    }
+    if fold.postponed.is_some() {
+        parts.push("removal postponed".to_owned());
+    }
+    parts.join("; ")
+}
+
+/// Counts the steps of a plan that was only shown, unless it has no changes.
+fn pending(history: &History) -> Option<String> {
+    let is_planned = history.fold.ended.as_ref()?.ending == Ending::Planned;
+    let plan = history
+        .plan
+        .as_ref()
+        .filter(|plan| is_planned && plan.has_changes())?;
+    Some(format!(
+        "{} pending",
+        count(Summary::of(plan).carried_out, "step")
+    ))
+}
+
+/// Names the changes that a run has made or attempted.
+fn executed(history: &History) -> String {
     let (done, attempted): (Vec<_>, Vec<_>) = groups(history)
         .into_iter()
         .partition(|group| is_done(history, group));

@@ -196,15 +196,10 @@ fn next(history: &History, circumstances: RunStatus) -> String {
             "The swarm is recovered. Replace the lost managers in the configuration, and apply it."
                 .to_owned()
         }
-        Some(Ending::Done) => "Nothing is left to do.".to_owned(),
-        Some(Ending::Planned) => match history
-            .plan
-            .as_ref()
-            .is_some_and(phase::PlanReport::has_changes)
-        {
-            true => "The plan is at the end of this page. Nothing was changed.".to_owned(),
-            false => "The cluster matches the configuration.".to_owned(),
-        },
+        Some(Ending::Done) => {
+            limits(history).unwrap_or_else(|| "Nothing is left to do.".to_owned())
+        }
+        Some(Ending::Planned) => planned(history),
         Some(Ending::Partial) => format!(
             "Left out: {}. Repair them, then {again}",
             counted_hosts(&excluded)
@@ -225,6 +220,43 @@ fn next(history: &History, circumstances: RunStatus) -> String {
             }
         }
     }
+}
+
+/// Returns the result of a run that has only read from hosts.
+fn planned(history: &History) -> String {
+    let Some(plan) = &history.plan else {
+        return "Nothing was changed.".to_owned();
+    };
+    let limits = limits(history);
+    let result = if plan.has_changes() {
+        "The plan is at the end of this page. Nothing was changed."
+    } else if limits.is_some() {
+        "The plan is empty."
+    } else if history.is_plan_of_configuration() {
+        "The cluster matches the configuration."
+    } else {
+        "Nothing was changed."
+    };
+    limits.map_or_else(|| result.to_owned(), |limits| format!("{result} {limits}"))
+}
+
+/// Says which hosts or changes a successful run has not covered, if any.
+fn limits(history: &History) -> Option<String> {
+    let fold = &history.fold;
+    let mut sentences = Vec::new();
+    let only = fold.only();
+    if !only.is_empty() {
+        sentences.push(format!(
+            "`--only` limited this run to {}. Other hosts may still need changes.",
+            counted_hosts(&only)
+        ));
+    }
+    let excluded = Vec::from_iter(fold.excluded.iter().map(|(host, _)| host.as_str()));
+    if !excluded.is_empty() {
+        sentences.push(format!("Left out: {}.", counted_hosts(&excluded)));
+    }
+    sentences.extend(fold.postponed.clone());
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 /// Returns the hosts with an unfinished step.

@@ -326,6 +326,12 @@ impl History {
             .is_some_and(|run| is_direct(&run.command))
     }
 
+    /// Returns whether the plan compares the cluster with the configuration.
+    pub(super) fn is_plan_of_configuration(&self) -> bool {
+        let command = self.fold.run.as_ref().map(|run| run.command.as_str());
+        matches!(command, Some("plan" | "apply"))
+    }
+
     /// Returns the hosts on which `exec` or `upload` has started.
     pub(crate) fn direct_hosts(&self) -> impl Iterator<Item = &str> {
         self.direct_results.keys().map(String::as_str)

@@ -3,4 +3,5 @@
 mod audit;
 mod released_state;
 mod runs;
+mod summaries;
 pub(crate) mod support_bundle;
