@@ -6,9 +6,10 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use crate::domain::Domain;
-use crate::event::{Emitter, Event};
+use crate::event::{DESTROYED, Emitter, Event};
 use crate::limits::{ConcurrencyClass, Limits};
 use crate::roster::{HostId, Roster};
+use crate::step::LossKind;
 use crate::stop::Stop;
 
 /// Gives a running phase access to the product's shared state, the event stream and the stop
@@ -56,6 +57,16 @@ impl<D: Domain> Context<D> {
             phase: self.phase.to_owned(),
             host: self.roster.name(host).to_owned(),
             message: message.into(),
+        });
+    }
+
+    /// Reports that the step on `host` has destroyed something, so that this is recorded even if the
+    /// rest of the step fails.
+    pub fn destroyed(&self, host: HostId, kind: LossKind) {
+        self.emit(Event::FactGathered {
+            host: Some(self.roster.name(host).to_owned()),
+            fact: DESTROYED.to_owned(),
+            value: serde_json::json!(kind),
         });
     }
 

@@ -92,6 +92,10 @@ pub enum Ending {
     Panicked,
 }
 
+/// The fact that a running step has destroyed something. Its value is a [`LossKind`](crate::LossKind).
+/// The step may still fail afterwards.
+pub const DESTROYED: &str = "destroyed";
+
 /// The output stream of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

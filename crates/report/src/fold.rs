@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use phase::domain::{POSTPONED, WORKLOAD_DOWN};
-use phase::event::{NextCommand, PhaseName};
-use phase::{Effect, Ending, Envelope, Event, Failure, PlanReport, PlannedStep};
+use phase::event::{DESTROYED, NextCommand, PhaseName};
+use phase::{Effect, Ending, Envelope, Event, Failure, LossKind, PlanReport, PlannedStep};
 use serde::{Deserialize, Serialize};
 
 use crate::impact::recorded_effects;
@@ -60,6 +60,8 @@ pub struct Fold {
     pub host_ms: BTreeMap<String, u64>,
     /// The hosts of the finished steps, including those that a step changes from another host.
     pub(crate) affected_hosts: BTreeSet<String>,
+    /// What the steps that have not succeeded have destroyed all the same, by subject.
+    pub(crate) destroyed: BTreeMap<String, LossKind>,
     /// The notice of the latest plan about the changes that it leaves to a later run.
     pub(crate) postponed: Option<String>,
     /// The stop reason, if the run is stopping.
@@ -273,10 +275,9 @@ impl Fold {
                 ok,
                 duration_ms,
             } => self.end_step(phase, host, *ok, *duration_ms),
-            Event::FactGathered { host, .. } => {
+            Event::FactGathered { host, fact, value } => {
                 if let Some(host) = host {
-                    self.retries.remove(host);
-                    self.observed.insert(host.clone());
+                    self.take_fact(host, fact, value);
                 }
             }
             Event::CommandStarted {
@@ -562,6 +563,21 @@ impl Fold {
         }
     }
 
+    fn take_fact(&mut self, host: &str, fact: &str, value: &serde_json::Value) {
+        self.retries.remove(host);
+        self.observed.insert(host.to_owned());
+        if fact == DESTROYED
+            && let Ok(kind) = LossKind::deserialize(value)
+            && let Some(running) = self
+                .steps
+                .values()
+                .find(|it| it.step.host == host && it.step.changes_node())
+        {
+            self.destroyed
+                .insert(running.step.subject().to_owned(), kind);
+        }
+    }
+
     fn take_progress(&mut self, phase: &str, host: &str, message: &str) {
         let steps = self.phase(phase).and_then(|phase| phase.hosts.get(host));
         let has_next_step = steps.is_some_and(|steps| !steps.failed && steps.done < steps.planned);
@@ -613,6 +629,9 @@ impl Fold {
             .as_ref()
             .map_or(host, |it| it.step.subject())
             .to_owned();
+        if ok {
+            self.destroyed.remove(&subject);
+        }
         let state = self.phase_mut(phase);
         state.worked.add(end.saturating_sub(duration_ms), end);
         let steps = state.hosts.entry(subject.clone()).or_default();

@@ -1,7 +1,7 @@
 //! The summary at the end of a run: result, failures, excluded hosts and slowest steps.
 
 use phase::consent::PLAN_CHANGED;
-use phase::{Ending, Failure};
+use phase::{Ending, Failure, LossKind};
 
 use crate::elapsed::Elapsed;
 use crate::errors::{block, group};
@@ -29,6 +29,7 @@ pub fn lines(fold: &Fold) -> Vec<Line> {
     }
     lines.extend(excluded(fold));
     lines.extend(left_running(fold, ended));
+    lines.extend(fold.destroyed.iter().map(destroyed));
     if matches!(ended.ending, Ending::Done | Ending::Partial) {
         lines.extend(
             fold.postponed
@@ -108,6 +109,16 @@ fn left_running(fold: &Fold, ended: &Ended) -> Vec<Line> {
         Line::new(Level::Warn, printable(&text))
     };
     fold.steps.values().map(line).collect()
+}
+
+/// Names a destructive change that a failed or unfinished step has made.
+fn destroyed((subject, kind): (&String, &LossKind)) -> Line {
+    let text = if *kind == LossKind::ManagerRole {
+        format!("{subject}: was demoted before its step stopped, and is now a worker")
+    } else {
+        format!("{subject}: was removed before its step stopped")
+    };
+    Line::new(Level::Warn, printable(&text))
 }
 
 fn slowest(fold: &Fold, ended: &Ended) -> Vec<Line> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use phase::{Context, Failure, HostId, Polled, Polling};
+use phase::{Context, Failure, HostId, LossKind, Polled, Polling};
 use tokio::time::Instant;
 
 use crate::check_id::CheckId;
@@ -35,6 +35,7 @@ pub(super) async fn demote(
             .then_some(address);
     }
     nodes::change(cx, leader, node, &cx.run.manager(leader)?, &Change::Demote).await?;
+    cx.destroyed(leader, LossKind::ManagerRole);
     nodes::wait_for_demotion(cx, leader, node).await?;
     let Some(address) = serving else {
         return Ok(());

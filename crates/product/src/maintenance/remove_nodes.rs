@@ -42,6 +42,14 @@ pub struct RemoveNode {
 }
 
 impl RemoveNode {
+    fn loss(&self) -> LossKind {
+        if self.is_manager {
+            LossKind::Manager
+        } else {
+            LossKind::Worker
+        }
+    }
+
     fn seen_by(&self, leader: HostId, hosts: &Hosts) -> drain::Node {
         drain::Node::listed(leader, &self.node, &self.hostname, hosts)
     }
@@ -136,10 +144,7 @@ impl Phase<ClusterDomain> for RemoveNodes {
                 is_manager: node.is_manager() && !node.is_expelled(),
                 is_down: is_gone(hosts, node),
             };
-            let kind = match change.is_manager {
-                true => LossKind::Manager,
-                false => LossKind::Worker,
-            };
+            let kind = change.loss();
             let loss = format!(
                 "the {} node `{}` ({})",
                 node.role, node.hostname, node.address
@@ -194,6 +199,7 @@ impl Phase<ClusterDomain> for RemoveNodes {
         }
         if step.change.is_down {
             nodes::remove(cx, leader, node).await?;
+            cx.destroyed(leader, step.change.loss());
         } else {
             let node = step.change.seen_by(leader, hosts);
             let kubernetes = Kubernetes::connect(cx, leader, hosts).await?;
@@ -201,6 +207,7 @@ impl Phase<ClusterDomain> for RemoveNodes {
             node.drain(cx, leader, DrainScope::Removal, kubernetes.as_ref())
                 .await?;
             nodes::remove(cx, leader, &node.id).await?;
+            cx.destroyed(leader, step.change.loss());
             if let Some(kubernetes) = &kubernetes {
                 node.forget(cx, kubernetes, hosts).await;
             }

@@ -273,6 +273,7 @@ impl Phase<ClusterDomain> for RemoveMsrReplicas {
         let operation = msr::operation(hosts, "remove", &step.change.version, flags);
         msr::provide_installer(cx, step.host, hosts, &step.change.version).await?;
         msr::operate(cx, step.host, hosts, operation).await?;
+        cx.destroyed(step.host, LossKind::MsrReplica);
         let port = msr::port(&cx.run, hosts[asked].facts.msr.as_ref());
         let what = format!("MSR to forget the {}", step.change.name());
         cx.wait_until(

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use phase::plan::{PlannedStep, RecordedEdit};
-use phase::{Effect, Ending, StepKind};
+use phase::step::Loss;
+use phase::{Disruption, Effect, Ending, StepKind};
 
 use super::alike::{Alike, alike};
 use super::effects::hosts_text;
@@ -72,7 +73,8 @@ fn executed(history: &History) -> String {
     let mut seen = BTreeSet::new();
     parts.retain(|part| seen.insert(part.clone()));
     // A step also fails if its change has taken effect, and has then broken a workload.
-    let attempted = commands_and_values(&attempted).filter(|part| seen.insert(part.clone()));
+    let attempted = commands_and_values(&attempted).chain(attempted_losses(history));
+    let attempted = attempted.filter(|part| seen.insert(part.clone()));
     parts.extend(attempted.map(|part| format!("{part} (attempted)")));
     match parts.len() {
         0 if history.changes().next().is_none() => "no changes".to_owned(),
@@ -179,6 +181,25 @@ fn commands_and_values<'a>(groups: &'a [Alike<'a, Work>]) -> impl Iterator<Item 
         .filter(|edit| !is_hook(edit))
         .map(RecordedEdit::to_string);
     commands.map(|step| step.what.clone()).chain(values)
+}
+
+/// Names the destructive steps that have begun, but are not known to have reached their goal.
+fn attempted_losses(history: &History) -> impl Iterator<Item = String> {
+    history.changes().filter_map(|work| {
+        let step = &work.step;
+        let is_reached = |loss: &Loss| Some(loss.kind) == history.destroyed_by(work);
+        if step.disruption != Disruption::Destroy
+            || work.ok == Some(true)
+            || step.losses.iter().any(is_reached)
+        {
+            return None;
+        }
+        Some(match &step.node_name {
+            Some(node) if step.has(Effect::Demotes) => format!("demotion of {node}"),
+            Some(node) => format!("removal of {node}"),
+            None => step.what.clone(),
+        })
+    })
 }
 
 fn is_hook(edit: &RecordedEdit) -> bool {

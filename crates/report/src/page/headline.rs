@@ -3,7 +3,7 @@
 use phase::{Disruption, Effect, Ending, LossKind};
 
 use super::RunStatus;
-use super::history::History;
+use super::history::{History, Work};
 use super::hosts::{self, HostResult};
 use super::markup::Markup;
 use super::releases;
@@ -151,10 +151,14 @@ pub(super) fn highlights(history: &History) -> Vec<String> {
         (LossKind::Manager, "manager", "removed"),
         (LossKind::ManagerRole, "manager", "demoted"),
         (LossKind::Worker, "worker", "removed"),
+        (LossKind::MsrReplica, "MSR replica", "removed"),
     ] {
-        let of_nodes = steps.iter().filter(|step| step.node_name.is_some());
-        let losses = of_nodes.flat_map(|step| &step.losses);
-        if let number @ 1.. = losses.filter(|loss| loss.kind == kind).count() {
+        let of_nodes = history
+            .work
+            .iter()
+            .filter(|work| work.step.node_name.is_some());
+        let losses = of_nodes.flat_map(|work| losses(history, work));
+        if let number @ 1.. = losses.filter(|lost| *lost == kind).count() {
             all.push(format!("{} {verb}", count(number, noun)));
         }
     }
@@ -169,6 +173,17 @@ pub(super) fn highlights(history: &History) -> Vec<String> {
         all.push("backup made".to_owned());
     }
     all
+}
+
+/// Returns what a step has destroyed, whether or not it has succeeded.
+fn losses(history: &History, work: &Work) -> Vec<LossKind> {
+    let declared = work.step.losses.iter().map(|loss| loss.kind);
+    match history.destroyed_by(work) {
+        // A removal that stops after the demotion has not declared this loss.
+        Some(LossKind::ManagerRole) => vec![LossKind::ManagerRole],
+        None if work.ok != Some(true) => Vec::new(),
+        Some(_) | None => declared.collect(),
+    }
 }
 
 /// Returns the next step for the user.

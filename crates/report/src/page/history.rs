@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
-use phase::{Effect, Envelope, Event, PlanReport, PlannedStep, StepKind};
+use phase::{Effect, Envelope, Event, LossKind, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
 use super::clock::Clock;
@@ -299,8 +299,17 @@ impl History {
 
     /// Returns the hosts on which a step has completed a change.
     pub fn changed_hosts(&self) -> BTreeSet<&str> {
-        let done = self.changes().filter(|work| work.ok == Some(true));
+        let done = self
+            .changes()
+            .filter(|work| work.ok == Some(true) || self.destroyed_by(work).is_some());
         done.flat_map(|work| disturbed(&work.step)).collect()
+    }
+
+    /// Returns what a step has destroyed although it has not succeeded.
+    pub(super) fn destroyed_by(&self, work: &Work) -> Option<LossKind> {
+        let kind = self.fold.destroyed.get(work.step.subject());
+        kind.copied()
+            .filter(|_| work.ok != Some(true) && work.step.changes_node())
     }
 
     /// Returns the steps whose change has begun on their hosts.
@@ -616,7 +625,14 @@ fn changes(step: &PlannedStep) -> bool {
 
 /// Returns all hosts that a step disrupts.
 pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
-    let first = step.node_name.as_ref().unwrap_or(&step.host);
+    // Other targets have a name, too, such as a replica. The executing host stands for those.
+    let of_node = [LossKind::Manager, LossKind::ManagerRole, LossKind::Worker];
+    let is_node = step.losses.iter().any(|loss| of_node.contains(&loss.kind));
+    let first = step
+        .node_name
+        .as_ref()
+        .filter(|_| is_node)
+        .unwrap_or(&step.host);
     std::iter::once(first).chain(&step.also).map(String::as_str)
 }
 

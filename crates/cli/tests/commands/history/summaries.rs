@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::Ran;
+use crate::engine::turns::intercept;
 use crate::site::{Site, assert_has, settle};
 
 const DEBUG: &str = "mcrConfig: {debug: true}";
@@ -75,4 +76,48 @@ async fn a_postponed_removal_is_named() {
         &partial.stderr,
         "the removal of w2 needs a run that reaches all hosts",
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_removal_records_what_it_has_destroyed() {
+    for (node, summary, hosts) in [
+        (
+            "m3",
+            "1 manager demoted, removal of m3 (attempted)",
+            &["m3"][..],
+        ),
+        ("w1", "removal of w1 (attempted)", &[]),
+    ] {
+        let mut site = Site::installed(&["m1", "m2", "m3", "w1"], &[]).await;
+        site.permit_removal(&[node]);
+        site.hosts.remove(node);
+        for manager in ["m1", "m2"] {
+            intercept(&site, manager, "docker", "'node rm'*", "exit 1").await;
+        }
+
+        let ran = site.expect("apply --yes", 1).await;
+
+        let is_told = ran
+            .stderr
+            .contains("m3: was demoted before its step stopped");
+        assert_eq!(is_told, node == "m3", "{}", ran.stderr);
+        let (run, _) = recorded(&site, ran).await;
+        assert_eq!(
+            (&run["summary"], &run["hosts"]),
+            (&json!(summary), &json!(hosts))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_removed_replica_is_named_but_is_not_a_host() {
+    let mut site = Site::installed(&["m1", "r1", "r2"], &[]).await;
+    site.permit_removal(&["r2"]);
+    site.hosts.remove("r2");
+
+    let (run, _) = recorded(&site, site.expect("apply --yes", 0).await).await;
+
+    assert_eq!(run["summary"], "1 worker removed, 1 MSR replica removed");
+    assert_eq!(run["hosts"], json!(["r1", "r2"]));
 }
