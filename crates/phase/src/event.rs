@@ -96,6 +96,12 @@ pub enum Ending {
 /// The step may still fail afterwards.
 pub const DESTROYED: &str = "destroyed";
 
+/// The fact that a host has its previous engine settings again.
+pub const SETTINGS_REVERTED: &str = "settings_reverted";
+
+/// The fact that the node of a host will still be `drain` or `pause` after its running step.
+pub const AVAILABILITY: &str = "availability";
+
 /// The output stream of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use phase::domain::{POSTPONED, WORKLOAD_DOWN};
-use phase::event::{DESTROYED, NextCommand, PhaseName};
+use phase::event::{AVAILABILITY, DESTROYED, NextCommand, PhaseName};
 use phase::{Effect, Ending, Envelope, Event, Failure, LossKind, PlanReport, PlannedStep};
 use serde::{Deserialize, Serialize};
 
-use crate::impact::recorded_effects;
+use crate::impact::{defers_settings, recorded_effects};
 use crate::periods::Periods;
 
 /// Number of slowest steps and hosts to report.
@@ -49,6 +49,8 @@ pub struct Fold {
     pub excluded: Vec<(String, Failure)>,
     /// The hosts that this run has begun to drain and has not returned to service, with the phase.
     drained: BTreeMap<String, String>,
+    /// The availability of the nodes that a step leaves drained or paused, by host.
+    pub(crate) inactive: BTreeMap<String, String>,
     /// When each host that is out of service began its first disruptive step.
     down_since_ms: BTreeMap<String, u64>,
     /// The change of a host's availability that the latest event caused, if any.
@@ -119,6 +121,8 @@ pub struct PhaseState {
     /// Whether all planned steps have succeeded. The phase itself ends later, when the last host has
     /// passed it.
     pub is_complete: bool,
+    /// Whether a step has left its change to the host's restart.
+    pub(crate) is_deferred: bool,
     /// The periods in which finished steps ran.
     worked: Periods,
 }
@@ -566,6 +570,10 @@ impl Fold {
     fn take_fact(&mut self, host: &str, fact: &str, value: &serde_json::Value) {
         self.retries.remove(host);
         self.observed.insert(host.to_owned());
+        if let (AVAILABILITY, Some(availability)) = (fact, value.as_str()) {
+            self.inactive
+                .insert(host.to_owned(), availability.to_owned());
+        }
         if fact == DESTROYED
             && let Ok(kind) = LossKind::deserialize(value)
             && let Some(running) = self
@@ -609,7 +617,11 @@ impl Fold {
         if step.changes_host() && recorded_effects(step).contains(&Effect::Drains) {
             self.drained.insert(step.host.clone(), step.phase.clone());
         }
+        if step.has(Effect::ReturnsToService) {
+            self.inactive.remove(&step.host);
+        }
         let phase = self.phase_mut(&step.phase);
+        phase.is_deferred |= defers_settings(step);
         let steps = phase.hosts.entry(step.subject().to_owned()).or_default();
         // A follow-up plan may have more steps than the plan that was displayed.
         steps.planned = steps.planned.max(steps.done + 1);
@@ -702,6 +714,7 @@ impl PhaseState {
             status: PhaseStatus::Waiting,
             hosts: BTreeMap::new(),
             is_complete: false,
+            is_deferred: false,
             worked: Periods::default(),
         }
     }

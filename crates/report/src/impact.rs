@@ -63,6 +63,12 @@ pub(crate) fn effect(step: &PlannedStep) -> &'static str {
     }
 }
 
+/// Returns whether a step only checks engine settings, which the host's restart then writes. A step
+/// that writes them itself predicts the new file.
+pub(crate) fn defers_settings(step: &PlannedStep) -> bool {
+    step.has(Effect::WritesEngineSettings) && step.predicts.is_empty()
+}
+
 /// Returns the effects of a step. Earlier releases recorded none, so theirs follow from the phase.
 pub(crate) fn recorded_effects(step: &PlannedStep) -> Vec<Effect> {
     if !step.effects.is_empty() {

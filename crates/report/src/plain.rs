@@ -46,7 +46,12 @@ pub(crate) fn transition(fold: &Fold, event: &Event) -> Option<Line> {
             format!("{}: going out of service", step.host)
         }
         (Transition::Back { after_ms }, Event::StepFinished { host, .. }) => {
-            format!("{host}: back in service after {}", Elapsed(after_ms))
+            let took = Elapsed(after_ms);
+            match fold.inactive.get(host).map(String::as_str) {
+                None => format!("{host}: back in service after {took}"),
+                Some("pause") => format!("{host}: done after {took}; its node is still paused"),
+                Some(_) => format!("{host}: done after {took}; its node is still drained"),
+            }
         }
         _ => return None,
     };
@@ -329,6 +334,11 @@ fn phase_finished(fold: &Fold, phase: &str, ok: bool, duration_ms: u64) -> Line 
             0 => String::new(),
             done => format!(" on {}", count(done, "host")),
         };
+        if with_steps.is_some_and(|it| it.is_deferred) {
+            return Line::info(format!(
+                "{title}: checked in {took}{where_to}; applied at each restart"
+            ));
+        }
         return Line::info(format!("{title}: done in {took}{where_to}"));
     }
     if has_failed(fold, phase) {

@@ -7,6 +7,7 @@ use std::{fmt, iter};
 
 use async_trait::async_trait;
 use config::Role;
+use phase::event::AVAILABILITY;
 use phase::plan::Edit;
 use phase::{
     Cleanup, Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step,
@@ -14,14 +15,17 @@ use phase::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
+use crate::discovery::emit_fact;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
+use crate::facts::Availability;
 use crate::host::run_hooks;
 use crate::kubernetes::Kubernetes;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::swarm::node_changes::chosen_availability;
 use crate::workloads::wait::start_containers;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
@@ -117,6 +121,7 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
         let host = step.host;
         // Whichever step is the first of the host records that hooks have to follow.
         hooks::begin(cx, host, hosts).await?;
+        report_if_inactive(cx, step, hosts);
         match step.change {
             NodeStep::Hooks(change) => hooks::run(cx, host, change.side, hosts).await,
             NodeStep::Drain => {
@@ -230,6 +235,19 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
 
     fn changes(&self) -> Option<Aspect> {
         Some(Aspect::Everything)
+    }
+}
+
+/// Reports a node that stays drained or paused after a step, so that it is not called back in service.
+fn report_if_inactive<C>(cx: &Context<ClusterDomain>, step: &Step<&NodeStep<C>>, hosts: &Hosts) {
+    let own = hosts[step.host].facts.node_id();
+    let availability = match (step.change, own.and_then(|id| hosts.cluster.nodes.get(id))) {
+        (NodeStep::Change(_), Some(node)) => node.availability.clone(),
+        (NodeStep::Return, Some(node)) => chosen_availability(node),
+        _ => return,
+    };
+    if matches!(availability, Availability::Drain | Availability::Pause) {
+        emit_fact(cx, step.host, AVAILABILITY, json!(availability));
     }
 }
 

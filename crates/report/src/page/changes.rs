@@ -58,6 +58,7 @@ fn executed(history: &History) -> String {
     let (done, attempted): (Vec<_>, Vec<_>) = groups(history)
         .into_iter()
         .partition(|group| is_done(history, group));
+    let (reverted, attempted): (Vec<_>, Vec<_>) = attempted.into_iter().partition(is_reverted);
     let mut parts = highlights(history);
     // The details of an install would only hide it.
     if !history.has_done(Effect::InstallsMke) {
@@ -76,6 +77,12 @@ fn executed(history: &History) -> String {
     let attempted = commands_and_values(&attempted).chain(attempted_losses(history));
     let attempted = attempted.filter(|part| seen.insert(part.clone()));
     parts.extend(attempted.map(|part| format!("{part} (attempted)")));
+    let upgrades = steps(&reverted).filter(|step| step.kind == StepKind::Upgrade);
+    let reverted = upgrades
+        .map(|step| step.what.clone())
+        .chain(commands_and_values(&reverted));
+    let reverted = reverted.filter(|part| seen.insert(part.clone()));
+    parts.extend(reverted.map(|part| format!("{part} (reverted)")));
     match parts.len() {
         0 if history.changes().next().is_none() => "no changes".to_owned(),
         0 => "no change was completed".to_owned(),
@@ -111,6 +118,7 @@ pub(super) fn write(page: &mut Markup, history: &History) {
             &hosts_text(&members().flat_map(|work| disturbed(&work.step)).collect()),
             &history.clock().at(started.unwrap_or_default()),
             match history.writer(first).ok {
+                _ if first.is_reverted => "reverted",
                 Some(true) => "done",
                 Some(false) => "failed",
                 None => "not finished",
@@ -119,8 +127,17 @@ pub(super) fn write(page: &mut Markup, history: &History) {
         page.tags("</tr>\n");
     }
     page.tags("</tbody></table>\n");
-    if !groups.iter().all(|group| is_done(history, group)) {
-        page.element("p", "A failed or unfinished change may still be in effect, unless the run says that it was reverted.");
+    // A failed restart leaves nothing in effect by itself; its settings have their own row.
+    let is_open = |group: &Alike<'_, Work>| {
+        let step = &group.members[0].step;
+        let is_restart = step.has(Effect::StopsEngine)
+            && step.kind != StepKind::Upgrade
+            && step.disruption == Disruption::Restart
+            && !step.has(Effect::RunsCommand);
+        !is_done(history, group) && !is_reverted(group) && !is_restart
+    };
+    if groups.iter().any(is_open) {
+        page.element("p", "A failed or unfinished change may still be in effect.");
     }
     if let more @ 1.. = groups.len().saturating_sub(MAX_ROWS) {
         page.element("p", &format!("The log of the run has {more} more."));
@@ -160,13 +177,17 @@ fn groups(history: &History) -> Vec<Alike<'_, Work>> {
         (
             step.subject(),
             &step.what,
-            (&step.values, history.writer(work).ok),
+            (&step.values, history.writer(work).ok, work.is_reverted),
         )
     })
 }
 
 fn is_done(history: &History, group: &Alike<'_, Work>) -> bool {
-    history.writer(group.members[0]).ok == Some(true)
+    history.writer(group.members[0]).ok == Some(true) && !is_reverted(group)
+}
+
+fn is_reverted(group: &Alike<'_, Work>) -> bool {
+    group.members[0].is_reverted
 }
 
 fn steps<'a>(groups: &'a [Alike<'a, Work>]) -> impl Iterator<Item = &'a PlannedStep> {

@@ -5,13 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use phase::event::SETTINGS_REVERTED;
 use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
 use phase::{Effect, Envelope, Event, LossKind, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
 use super::clock::Clock;
 use crate::fold::Fold;
-use crate::impact::{Impact, recorded_effects};
+use crate::impact::{Impact, defers_settings, recorded_effects};
 use crate::periods::Periods;
 use crate::phrases::with_id;
 use crate::printable::{fit, printable};
@@ -78,6 +79,8 @@ pub struct Work {
     pub to_ms: Option<u64>,
     /// Whether the step succeeded, or `None` if it is unfinished.
     pub ok: Option<bool>,
+    /// Whether the run has undone the change after a failure.
+    pub(super) is_reverted: bool,
     write: Write,
 }
 
@@ -240,13 +243,18 @@ impl History {
                 let message = with_id(message, id.as_deref());
                 self.warn(host.as_deref(), &message, hint.as_deref());
             }
+            Event::CleanedUp {
+                phase,
+                host,
+                ok: true,
+            } => self.revert_upgrade(phase, host),
             Event::StageStarted { .. }
             | Event::PhaseStarted { .. }
             | Event::PhaseSkipped { .. }
             | Event::PhaseFinished { .. }
             | Event::Retrying { .. }
             | Event::Progress { .. }
-            | Event::CleanedUp { .. }
+            | Event::CleanedUp { ok: false, .. }
             | Event::Stopping { .. }
             | Event::RunFinished { .. } => {}
         }
@@ -461,8 +469,7 @@ impl History {
                 change.after = Some(NOT_RECORDED.to_owned());
             }
         }
-        // A step that writes the settings itself predicts the new file.
-        let write = if step.has(Effect::WritesEngineSettings) && step.predicts.is_empty() {
+        let write = if defers_settings(step) {
             self.deferred
                 .entry(step.host.clone())
                 .or_default()
@@ -476,6 +483,7 @@ impl History {
             from_ms: at_ms,
             to_ms: None,
             ok: None,
+            is_reverted: false,
             write,
         });
     }
@@ -492,6 +500,32 @@ impl History {
         if let Some(&restart) = self.open.values().find(restarts) {
             for place in self.deferred.remove(host).unwrap_or_default() {
                 self.work[place].write = Write::During(restart);
+            }
+        }
+    }
+
+    fn revert_settings(&mut self, host: &str) {
+        let writes = |work: &&mut Work| {
+            work.step.host == host && work.step.has(Effect::WritesEngineSettings)
+        };
+        if let Some(work) = self.work.iter_mut().rfind(writes) {
+            work.is_reverted = true;
+        }
+    }
+
+    /// Records the cleanup of a failed engine upgrade. Other cleanups undo only a part of their step.
+    fn revert_upgrade(&mut self, phase: &str, host: &str) {
+        let is_own = |work: &&mut Work| work.step.phase == phase && work.step.host == host;
+        if let Some(work) = self.work.iter_mut().rfind(is_own)
+            && work.ok == Some(false)
+            && work.step.kind == StepKind::Upgrade
+            && work.step.has(Effect::StopsEngine)
+        {
+            work.is_reverted = true;
+            if let Some(change) = self.versions.get_mut(&(Component::Engine, host.to_owned()))
+                && change.after.as_deref() == Some(NOT_RECORDED)
+            {
+                change.after.clone_from(&change.before);
             }
         }
     }
@@ -537,6 +571,7 @@ impl History {
             "engine" => Component::Engine,
             "mke" => Component::Mke,
             "msr" => Component::Msr,
+            SETTINGS_REVERTED => return self.revert_settings(host),
             "manager" => return self.record_health(host, value, at_ms),
             _ => return,
         };

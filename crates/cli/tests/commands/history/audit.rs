@@ -66,14 +66,16 @@ async fn hosts_whose_turn_never_came_are_not_changed() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.hosts.extend([("m1", BAD_BIP), ("w1", BAD_BIP)]);
     let applied = site.expect("apply", 1).await;
+    assert_has(&applied.stderr, "on 2 hosts; applied at each restart");
 
     let runs = site.expect_after(applied, "runs --json", 0).await;
     let run = listed(&runs).remove(0);
     let report = site.expect_after(runs, "report --out -", 0).await;
 
     assert_eq!(run["hosts"], json!(["m1"]));
-    assert_eq!(run["summary"], "bip: 172.26.0.0/16 (attempted)");
-    assert_has(&report.stdout, "may still be in effect");
+    assert_eq!(run["summary"], "bip: 172.26.0.0/16 (reverted)");
+    assert_has(&report.stdout, "<td>reverted</td>");
+    assert!(!report.stdout.contains("may still be in effect"));
     let changes = changes(&report.stdout);
     assert!(
         !changes.contains("w1") && !changes.contains("done"),

@@ -3,8 +3,9 @@
 use serde_json::{Value, json};
 
 use crate::Ran;
+use crate::engine::packages::downloads::INSTALL;
 use crate::engine::turns::intercept;
-use crate::site::{Site, assert_has, settle};
+use crate::site::{CHANNELS, Site, assert_has, settle};
 
 const DEBUG: &str = "mcrConfig: {debug: true}";
 
@@ -120,4 +121,51 @@ async fn a_removed_replica_is_named_but_is_not_a_host() {
 
     assert_eq!(run["summary"], "1 worker removed, 1 MSR replica removed");
     assert_eq!(run["hosts"], json!(["r1", "r2"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reverted_upgrade_is_called_reverted() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.channel = CHANNELS[1];
+    intercept(&site, "m1", "apt-get", INSTALL, "exit 1").await;
+
+    let (run, page) = recorded(&site, site.expect("apply", 1).await).await;
+
+    assert!(
+        run["summary"].as_str().unwrap().ends_with("(reverted)"),
+        "{run}"
+    );
+    assert_has(&page, "<td>reverted</td>");
+    assert!(
+        !page.contains("may still be in effect") && !page.contains("not recorded"),
+        "{page}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_stays_drained_or_paused_is_not_back_in_service() {
+    for (availability, told) in [
+        ("active", "w1: back in service after"),
+        ("drain", "its node is still drained"),
+        ("pause", "its node is still paused"),
+    ] {
+        let mut site = Site::installed(&["m1", "w1"], &[]).await;
+        site.on(
+            "m1",
+            &format!("docker node update --availability {availability} w1"),
+        )
+        .await;
+        site.hosts.insert("w1", DEBUG);
+
+        // Only `roll` drains the node, and returns it.
+        for line in ["apply", "roll --yes --only w1 -- true"] {
+            let ran = site.expect(line, 0).await;
+
+            assert_has(&ran.stderr, told);
+            assert_eq!(
+                ran.stderr.contains("back in service"),
+                availability == "active"
+            );
+        }
+    }
 }
