@@ -2,10 +2,14 @@
 
 use unicode_width::UnicodeWidthStr;
 
+use crate::line::rows;
 use crate::printable::{pad, printable};
 
 /// Placeholder for a missing value.
 const MISSING: &str = "n/a";
+
+/// The space between columns, and before the continuation of a row.
+const GAP: &str = "  ";
 
 /// Rows of text under a header.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -42,16 +46,7 @@ impl Table {
     /// Like [`Self::to_text`], but moves the columns that do not fit into `width` to further tables,
     /// which repeat the first column. No value is truncated.
     pub fn to_text_within(&self, width: usize) -> String {
-        let shown = |cell: &Option<String>| match cell {
-            Some(text) if !text.is_empty() => text.clone(),
-            _ => MISSING.to_owned(),
-        };
-        let mut lines = vec![self.header.clone()];
-        lines.extend(self.rows.iter().map(|row| row.iter().map(shown).collect()));
-        let widths: Vec<usize> = (0..self.header.len())
-            .map(|column| lines.iter().map(|line| line[column].width()).max())
-            .map(Option::unwrap_or_default)
-            .collect();
+        let (lines, widths) = self.cells();
         let mut parts: Vec<Vec<usize>> = Vec::new();
         for (column, needed) in widths.iter().enumerate() {
             let used = |part: &[usize]| part.iter().map(|it| widths[*it] + 2).sum::<usize>();
@@ -72,6 +67,54 @@ impl Table {
             text
         };
         parts.iter().map(table).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Like [`Self::to_text`], but continues each row on indented lines if it does not fit into
+    /// `width`. Use it if the first column does not identify a row, or the last one is a sentence.
+    pub fn to_wrapped_text(&self, width: usize) -> String {
+        let (lines, widths) = self.cells();
+        let last = widths.len().saturating_sub(1);
+        let mut text = String::new();
+        for line in &lines {
+            let mut row = String::new();
+            for (column, cell) in line.iter().enumerate() {
+                // The last column is wrapped, so it needs only enough room to stay readable.
+                let needed = if column == last {
+                    widths[column].min(width / 2)
+                } else {
+                    widths[column]
+                };
+                if column > 0 && row.width().saturating_add(needed) > width {
+                    text.extend([row.trim_end(), "\n"]);
+                    GAP.clone_into(&mut row);
+                }
+                if column < last {
+                    row.extend([pad(cell, widths[column]).as_str(), GAP]);
+                    continue;
+                }
+                let indent = " ".repeat(row.width());
+                for part in rows(cell, width.saturating_sub(indent.len()), "") {
+                    text.extend([row.as_str(), part.as_str(), "\n"]);
+                    row.clone_from(&indent);
+                }
+            }
+        }
+        text
+    }
+
+    /// Returns the text of the header and of each row, and the width of each column.
+    fn cells(&self) -> (Vec<Vec<String>>, Vec<usize>) {
+        let shown = |cell: &Option<String>| match cell {
+            Some(text) if !text.is_empty() => text.clone(),
+            _ => MISSING.to_owned(),
+        };
+        let mut lines = vec![self.header.clone()];
+        lines.extend(self.rows.iter().map(|row| row.iter().map(shown).collect()));
+        let widths = (0..self.header.len())
+            .map(|column| lines.iter().map(|line| line[column].width()).max())
+            .map(Option::unwrap_or_default)
+            .collect();
+        (lines, widths)
     }
 
     /// Formats the rows as a JSON array of objects. Keys are the column names in lower case, and
@@ -121,6 +164,34 @@ node-with-a-long-name  n/a       worker
         ]);
 
         assert_eq!(hosts().to_json(), expected);
+    }
+
+    #[test]
+    fn a_wrapped_row_stays_together() {
+        let mut table = Table::new(["ID", "OPERATOR", "SUMMARY"]);
+        table.row(
+            [
+                "5c1d02ab",
+                "anna@ci-7",
+                "MKE 3.8.8 installed, 2 hosts joined",
+            ]
+            .map(|it| Some(it.to_owned())),
+        );
+        let below = "\
+ID        OPERATOR
+  SUMMARY
+5c1d02ab  anna@ci-7
+  MKE 3.8.8 installed, 2 hosts joined
+";
+        let beside = "\
+ID        OPERATOR   SUMMARY
+5c1d02ab  anna@ci-7  MKE 3.8.8 installed, 2 hosts
+                     joined
+";
+
+        assert_eq!(table.to_wrapped_text(38), below);
+        assert_eq!(table.to_wrapped_text(50), beside);
+        assert_eq!(table.to_wrapped_text(usize::MAX), table.to_text());
     }
 
     #[test]

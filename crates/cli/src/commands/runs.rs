@@ -154,17 +154,9 @@ fn state(run: &StoredRun, glance: Option<&RunSummary>) -> &'static str {
 }
 
 fn table(world: &World, runs: &[&StoredRun]) -> String {
-    let glances = Vec::from_iter(runs.iter().map(|run| glance(run)));
-    // On a narrow terminal, the last two columns form a second table, beside the time.
-    let operators = glances.iter().flatten().flat_map(|glance| &glance.operator);
-    let used = "2026-01-12 10:15    ".len()
-        + operators
-            .map(String::len)
-            .fold("OPERATOR".len(), usize::max);
-    let room = world
-        .columns(&world.stdout)
-        .saturating_sub(used)
-        .max(MIN_SUMMARY_WIDTH);
+    let columns = world.columns(&world.stdout);
+    // A summary may be a whole script. `--json` and the report have all of it.
+    let room = columns.saturating_sub(2).max(MIN_SUMMARY_WIDTH);
     let mut table = Table::new([
         "STARTED_UTC",
         "COMMAND",
@@ -176,7 +168,8 @@ fn table(world: &World, runs: &[&StoredRun]) -> String {
         "OPERATOR",
         "SUMMARY",
     ]);
-    for (run, glance) in runs.iter().zip(glances) {
+    for run in runs {
+        let glance = glance(run);
         let time = glance
             .as_ref()
             .map(|glance| Elapsed(glance.duration_ms).to_string());
@@ -194,7 +187,7 @@ fn table(world: &World, runs: &[&StoredRun]) -> String {
             glance.map(|glance| fit(&glance.summary, room).into_owned()),
         ]);
     }
-    world.table(&table)
+    table.to_wrapped_text(columns)
 }
 
 fn data(run: &StoredRun) -> serde_json::Value {

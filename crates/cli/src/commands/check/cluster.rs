@@ -92,7 +92,7 @@ pub(crate) async fn run(
                 };
                 format!(
                     "{}\n{details}\n{SCOPE}\n",
-                    world.table(&commands(&assessment, missing))
+                    commands(&assessment, missing).to_wrapped_text(world.columns(&world.stdout))
                 )
             }
             OutputFormat::Json => output::pretty(&to_json(&assessment, missing)),
