@@ -109,8 +109,9 @@ impl ResolvedHost<'_> {
 
     fn host(&self, protocol: Protocol, notes: &mut Notes) -> Result<ListedHost, StarterError> {
         let place = |why: String| inventory_error(self.named.line, why);
+        // If both spellings of a variable are set, Ansible prefers the one with `ssh`.
         let address = self
-            .value(&["ansible_host", "ansible_ssh_host"])
+            .value(&["ansible_ssh_host", "ansible_host"])
             .map_err(|text| place(format!("the address `{}` is a template", short(&text))))?;
         let is_local = protocol == Protocol::Local;
         let name = address.as_ref().map(|_| self.named.name.clone());
@@ -120,7 +121,7 @@ impl ResolvedHost<'_> {
             None => hosts::host(&self.named.name),
         };
         let host = host.map_err(|error| place(error.to_string()))?;
-        let port = self.optional(&[PORT, "ansible_ssh_port"], notes);
+        let port = self.optional(&["ansible_ssh_port", PORT], notes);
         let port = port.map(|port| {
             let number = port.parse().ok().filter(|port: &u16| *port > 0);
             number.ok_or_else(|| place(format!("the port `{}` is not a number", short(&port))))
@@ -130,7 +131,7 @@ impl ResolvedHost<'_> {
             name,
             user: host
                 .user
-                .or_else(|| self.optional(&[USER, "ansible_ssh_user"], notes)),
+                .or_else(|| self.optional(&["ansible_ssh_user", USER], notes)),
             port: host.port.or(port.transpose()?),
             key: self.optional(
                 &["ansible_ssh_private_key_file", "ansible_private_key_file"],
@@ -158,9 +159,12 @@ impl ResolvedHost<'_> {
     /// Like `value`, but adds a note and returns `None` if only Ansible can render the template.
     fn optional(&self, names: &[&str], notes: &mut Notes) -> Option<String> {
         self.value(names).unwrap_or_else(|text| {
+            let used = names
+                .iter()
+                .find(|name| self.variables.contains_key(**name));
             notes.other(format!(
                 "ignored {} `{}`: only Ansible can fill in this template",
-                names.first().copied().unwrap_or_default(),
+                used.copied().unwrap_or_default(),
                 short(&text)
             ));
             None

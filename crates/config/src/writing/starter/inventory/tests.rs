@@ -234,6 +234,14 @@ fn imports_only_ssh_and_local_connections() {
 }
 
 #[test]
+fn prefers_the_ssh_spelling_of_a_variable_as_ansible_does() {
+    let text = "[managers]\nm1 ansible_host=10.0.0.1 ansible_ssh_host=10.0.0.2 ansible_user=a \
+                ansible_ssh_user=b ansible_port=2201 ansible_ssh_port=2202\n";
+
+    assert_eq!(machines(text), ["b@10.0.0.2:2202 manager"]);
+}
+
+#[test]
 fn reports_ignored_jump_hosts() {
     let text = "[managers]\nm1\nm2\n[all:vars]\nansible_ssh_common_args='-o ProxyCommand=\"ssh -W %h:%p b\"'\n";
 
