@@ -1,10 +1,11 @@
 //! The YAML parser and the quoting rules of the configuration, for other files that launchpad edits.
 
 use crate::diagnostics::code::{Code, Severity};
+use crate::diagnostics::lookalike;
 use crate::diagnostics::problem::Problem;
 use crate::parsing::parse::{self, Duplicates};
 use crate::text::node::{self, Style};
-use crate::text::source::Text;
+use crate::text::source::{Position, Text};
 
 /// A value and its byte range in the text.
 #[derive(Clone)]
@@ -68,6 +69,27 @@ pub fn parse(text: &str) -> Result<Option<Node>, SyntaxError> {
         return Err(SyntaxError { offset, message });
     }
     Ok(Some(convert(text, &parsed.root, 0)))
+}
+
+/// Explains why another parser has rejected `text`, if the cause is a code fence or a character that
+/// only looks like YAML. `failed_line` returns the line of that parser's first error in a text.
+pub fn paste_error(
+    text: &str,
+    failed_line: impl Fn(&str) -> Option<usize>,
+) -> Option<(Position, String)> {
+    let source = Text::new(String::new(), text.to_owned());
+    let mut lines = (1..).zip(text.lines());
+    if let Some((line, _)) =
+        lines.find(|(_, line)| line.starts_with("```") || line.starts_with("~~~"))
+    {
+        let message = "this is a code fence of Markdown: keep only the text between the fences";
+        return Some((Position { line, column: 1 }, message.to_owned()));
+    }
+    let at = lookalike::culprit(&source, failed_line)?;
+    Some((
+        source.position(at),
+        lookalike::problem(&source, at)?.message,
+    ))
 }
 
 /// Converts a node that starts at `after` or later. The spans of the parser's collections can

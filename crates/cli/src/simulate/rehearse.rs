@@ -354,8 +354,22 @@ pub(super) async fn scenario(world: &mut World, path: Option<&Path>) -> Result<S
     let invalid = |position, message| {
         CliError::Config(vec![in_scenario(&file_of(Some(path)), position, message)].into())
     };
-    let scenario = Scenario::parse(&text)
-        .map_err(|error| invalid(Scenario::default().position_of(&error), error.to_string()))?;
+    let failed_line = |text: &str| {
+        let error = Scenario::parse(text).err()?;
+        Some(
+            Scenario::default()
+                .position_of(&error)
+                .map_or(0, |at| at.line),
+        )
+    };
+    let scenario = Scenario::parse(&text).map_err(|error| {
+        match config::yaml::paste_error(&text, failed_line) {
+            Some((config::Position { line, column }, message)) => {
+                invalid(Some(Position { line, column }), message)
+            }
+            None => invalid(Scenario::default().position_of(&error), error.to_string()),
+        }
+    })?;
     excess(&scenario).map_or(Ok(scenario), |message| Err(invalid(None, message)))
 }
 

@@ -1,5 +1,6 @@
 //! Tests rehearsals and simulated clusters.
 
 mod local_state;
+mod pasted_scenarios;
 mod saved_facts;
 mod undo_faults;
