@@ -133,10 +133,14 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
         let check = match found.unproved() {
             _ if is_reliable(&hosts.run, found) => return Vec::new(),
             Some(_) => "check that `gpg --decrypt FILE | tar --list` reads it",
-            None => "this run lacks its passphrase: pass it with `--passphrase-file`",
+            None => {
+                "this run lacks its passphrase: set `MKE_BACKUP_PASSPHRASE`, or pass `--passphrase-file`"
+            }
         };
-        let backup = hosts.run.config.command_line(Suggest::Backup);
-        let hint = format!("{check}, or run `{backup}` first");
+        // Another `backup` would be no fix: it gets the same warning if its passphrase is typed.
+        let hint = format!(
+            "{check}. To have `apply` make a new backup instead, move this one to another directory"
+        );
         return vec![CheckId::BackupReused.warning(None, reliance(found, &found.file), hint)];
     }
     let all = candidates(backups.fresh_since, hosts).into_iter();
@@ -250,6 +254,9 @@ impl Phase<ClusterDomain> for BackUpMke {
         };
         let why = match self.reason {
             Reason::Requested | Reason::Replaced | Reason::Salvaged => REQUESTED,
+            Reason::Upgrade if cluster.is_marked(RESTORED_FROM) => {
+                "a restored cluster gets a new backup before each upgrade"
+            }
             Reason::Upgrade if cluster.outdated_mke(run).is_none() => {
                 "MSR will be upgraded, and there is no recent backup"
             }

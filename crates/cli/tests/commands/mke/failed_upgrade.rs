@@ -57,10 +57,17 @@ async fn upgrade_warns_of_a_backup_whose_passphrase_it_lacks() {
     )
     .unwrap();
 
+    let file = std::path::PathBuf::from(backup.stdout.trim());
+
     let plan = run_in(backup.home, &hosts, &config, "plan").await;
 
     assert_has(&plan.stderr, "[backup-reused]");
     assert_has(&plan.stderr, "this run lacks its passphrase");
+    assert_has(&plan.stderr, "move this one to another directory");
+    std::fs::rename(file, plan.home.path().join("moved")).unwrap();
+    let plan = run_in(plan.home, &hosts, &config, "plan").await;
+    assert!(!plan.stderr.contains("[backup-reused]"), "{}", plan.stderr);
+    assert_has(&plan.stdout, "back up MKE");
 }
 
 #[tokio::test(start_paused = true)]
