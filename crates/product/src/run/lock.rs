@@ -99,7 +99,7 @@ impl HostLocks {
         Ok(answer)
     }
 
-    /// Returns whether a manager reports a boot id that discovery has not seen.
+    /// Returns whether a manager reports another boot than the one in which it was locked.
     async fn has_rebooted(&self, host: &LinuxHost) -> bool {
         let command = Command::read("cat").arg("/proc/sys/kernel/random/boot_id");
         let Ok(output) = host.run(command.timeout(RENEW_TIMEOUT).at_once()).await else {
@@ -257,8 +257,18 @@ pub(crate) async fn across_reboot(
     });
     let hint = "wait until no other run is in progress";
     retaken.await.map_err(|failure| failure.or_hint(hint))?;
+    forget_boot(&cx.run, id);
     reboots.hosts.lock().await.remove(host.name());
     Ok(())
+}
+
+/// Lets the next facts of a host name the boot that holds its lock.
+fn forget_boot(run: &Run, id: HostId) {
+    let observed = run.cache::<Observed>();
+    let mut seen = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(facts) = seen.get_mut(&id) {
+        facts.boot_id.clear();
+    }
 }
 
 /// Runs an idempotent command. Retries if the connection is lost, because the state of the lock is
@@ -376,7 +386,7 @@ pub(crate) fn identify(run: &Run, process: Arc<dyn LocalProcess>) {
 
 /// Records the lock state that discovery found on a host.
 pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
-    let seen = LockFacts {
+    let mut seen = LockFacts {
         last_run: facts.last_run.clone(),
         is_in_swarm: facts.swarm.is_manager,
         is_locked: facts.lock.is_some(),
@@ -384,6 +394,12 @@ pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     };
     let observed = run.cache::<Observed>();
     let mut observed = observed.0.lock().unwrap_or_else(PoisonError::into_inner);
+    // The lock belongs to one boot. A retried step reads the facts again, perhaps after a reboot.
+    if run.cache::<Reboots>().record.get().is_some()
+        && let Some(locked) = observed.get(&id).filter(|old| !old.boot_id.is_empty())
+    {
+        seen.boot_id.clone_from(&locked.boot_id);
+    }
     observed.insert(id, seen);
 }
 

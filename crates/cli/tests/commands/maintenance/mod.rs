@@ -1,5 +1,6 @@
 //! Tests how nodes are taken out of service, and returned to it.
 
+mod disturbed_upgrades;
 mod drains;
 mod hooks;
 mod inactive_workers;
