@@ -180,7 +180,15 @@ impl Upgrade for UpgradeMcr {
             return Ok(false);
         }
         let record = before.platform()?.record(&before.files.owned);
-        execute(cx, id, &[download.restore_sources(), record]).await?;
+        // A full disk also prevents these writes, but the engine still serves.
+        if let Err(failure) = execute(cx, id, &[download.restore_sources(), record]).await {
+            let message = format!(
+                "the upgrade has changed no package, but the package sources may name the new channel: {failure}"
+            );
+            let hint = "correct the cause, and run again before an unattended upgrade installs the new engine";
+            cx.warn(Some(id), message, Some(hint));
+            return Ok(true);
+        }
         let message = "the upgrade has changed no package, so the host keeps its engine and its package sources";
         cx.warn(Some(id), message, None);
         Ok(true)

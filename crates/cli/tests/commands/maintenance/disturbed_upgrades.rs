@@ -35,3 +35,16 @@ async fn a_reboot_is_not_blamed_on_another_run_after_a_retry() {
 
     assert_has(&ran.stderr, "the host has rebooted");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_returns_to_service_if_a_full_disk_prevents_the_revert() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    site.channel = CHANNELS[1];
+    let fill = fail_install_with(&site, "w1", Fault::FillDisk(None)).await;
+
+    let (ran, ()) = tokio::join!(site.expect("apply", 1), fill);
+
+    assert_has(&ran.stderr, "the package sources may name the new channel");
+    site.on("m1", "docker node ls | grep 'w1 .*Ready *Active'")
+        .await;
+}
