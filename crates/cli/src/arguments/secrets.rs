@@ -5,15 +5,17 @@ use std::ffi::OsString;
 use rig::redact::REDACTED;
 
 use crate::error::CliError;
+use crate::input::command_secrets::has_escapes;
 
-/// Returns the command line that repeats this one, unless an argument is not UTF-8. Outside a
-/// terminal, it omits `--notify`, whose command often contains a token.
+/// Returns the command line that repeats this one, unless an argument cannot be printed. Outside
+/// a terminal, it omits `--notify`, whose command often contains a token.
 pub(crate) fn repeated(arguments: &[OsString], is_terminal: bool) -> Option<String> {
     let (mut given, mut words) = (arguments.iter(), Vec::new());
     while let Some(word) = given.next() {
         match word.to_str()? {
             "--notify" if !is_terminal => _ = given.next(),
             word if word.starts_with("--notify=") && !is_terminal => {}
+            word if has_escapes(word) => return None,
             word => words.push(word),
         }
     }

@@ -103,7 +103,7 @@ impl Progress {
     /// Prints a line to stdout, except in JSON mode.
     pub(crate) async fn print_line(&self, line: &str) {
         if self.output != OutputFormat::Json {
-            let line = format!("{line}\n");
+            let line = format!("{}\n", report::printable::printable(line));
             self.writer
                 .write(OutputStream::Stdout, line.into_bytes())
                 .await;

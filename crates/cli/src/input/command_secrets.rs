@@ -17,8 +17,12 @@ pub(crate) fn hide(world: &World, config: &mut Config, words: &[String]) {
 /// Returns whether a masked command can be printed for pasting. A mask must not run in the place of
 /// its secret, and a terminal would interpret control characters.
 pub(crate) fn is_pasteable(masked: &str) -> bool {
-    let is_control = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
-    !masked.contains(REDACTED) && !masked.contains(is_control)
+    !masked.contains(REDACTED) && !has_escapes(masked)
+}
+
+/// Returns whether an argument has control characters other than line ends and tabs.
+pub(crate) fn has_escapes(word: &str) -> bool {
+    word.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\t'))
 }
 
 /// Redacts the events of one stored run. Earlier releases stored commands with their passwords.

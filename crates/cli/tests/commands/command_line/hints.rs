@@ -246,3 +246,17 @@ async fn pasted_hint_renames_the_same_cluster() {
 
     assert!(!site.expect("plan", 0).await.stderr.contains("--rename"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn escapes_in_arguments_do_not_reach_the_terminal() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    for (line, status) in [
+        ("roll --yes -- false \u{1b}[2J", 1),
+        ("upload --all launchpad.yaml /tmp/\u{1b}[2J", 0),
+    ] {
+        let ran = site.expect(line, status).await;
+
+        let printed = ran.stdout + &ran.stderr;
+        assert!(!printed.contains('\u{1b}'), "{printed:?}");
+    }
+}
