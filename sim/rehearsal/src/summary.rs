@@ -406,12 +406,12 @@ impl Summary {
         let others = [
             (
                 "reboot",
-                "or power off the host, not by launchpad",
+                "or loss of power, not caused by launchpad",
                 &self.rebooted,
             ),
             (
                 "restart",
-                "the container engine, not by launchpad",
+                "of the engine, not caused by launchpad",
                 &self.engines,
             ),
         ];
@@ -458,7 +458,8 @@ impl Summary {
         add(text, &format!("  API      {}", self.api()));
         let seen = (self.seen_outage_ms > 0).then(|| {
             let seen = Elapsed(self.seen_outage_ms);
-            format!("seen down for {seen} by the health checks, as in the report")
+            // The report has only this figure, which is often shorter than the one above.
+            format!("seen down for {seen} by launchpad's own health checks, which do not run all the time")
         });
         for line in seen.into_iter().chain(self.managers()) {
             add(text, &format!("           {line}"));
@@ -488,7 +489,10 @@ impl Summary {
         let (over, open): (Vec<&Outage>, Vec<&Outage>) = whole.partition(|one| one.is_over);
         let mut parts = Vec::new();
         if !first.is_zero() {
-            parts.push(format!("first answer after {}", elapsed(first)));
+            parts.push(format!(
+                "down until its first answer after {}",
+                elapsed(first)
+            ));
         }
         let total = elapsed(over.iter().map(|one| one.lasted).sum());
         match over.len() {

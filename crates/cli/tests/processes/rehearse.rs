@@ -219,7 +219,7 @@ fn rehearses_windows_workers() {
 
             assert_eq!(status, 0, "{words:?}: {out}{error}");
             assert!(out.contains(assumed), "{words:?}: {out}");
-            assert!(!out.contains("not by launchpad"), "{words:?}: {out}");
+            assert!(!out.contains("not caused by launchpad"), "{words:?}: {out}");
             assert_eq!(out.contains("reboot "), command == "apply", "{out}");
         }
     }
@@ -456,7 +456,7 @@ fn engine_killed_during_install_is_reported_as_a_disruption() {
 
         let (out, error, _) = rehearse(&home, &["--scenario", "killed.yaml"]);
 
-        let line = "restart  the container engine, not by launchpad: 10.1.0.1\n";
+        let line = "restart  of the engine, not caused by launchpad: 10.1.0.1\n";
         assert_eq!(out.contains(line), is_killed, "{event}: {out}{error}");
     }
 }
@@ -471,7 +471,7 @@ fn scenario_reboot_is_reported_as_a_disruption() {
         let words = ["--from", "installed", "--scenario", "storm.yaml"];
         let (out, error, _) = rehearse(&home, &words);
 
-        let told = "reboot   or power off the host, not by launchpad: 10.1.0.2";
+        let told = "reboot   or loss of power, not caused by launchpad: 10.1.0.2";
         assert!(out.contains(told), "{what}: {out}{error}");
         assert!(!out.contains("nothing was restarted"), "{out}");
     }

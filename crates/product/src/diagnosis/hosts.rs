@@ -113,10 +113,15 @@ fn reason(run: &Run, id: HostId, message: &str, causes: &[String]) -> String {
     let words = causes.iter().map(|cause| {
         let mut words = cause.split_whitespace().peekable();
         words.next_if(|word| is_own(word) && word.ends_with(':'));
-        let name = |word| match (is_own(word), word.ends_with(':')) {
-            (true, true) => "the host:",
-            (true, false) => "the host",
-            (false, _) => word,
+        let name = |word: &str| {
+            if !is_own(word) {
+                return word.to_owned();
+            }
+            // A refused login often has the wrong user.
+            let login = word.trim_start_matches('`').rsplit_once('@');
+            let user = login.map(|(user, _)| format!(" (user `{user}`)"));
+            let colon = if word.ends_with(':') { ":" } else { "" };
+            format!("the host{}{colon}", user.unwrap_or_default())
         };
         Vec::from_iter(words.map(name)).join(" ")
     });

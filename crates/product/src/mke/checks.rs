@@ -52,7 +52,7 @@ pub(crate) fn mke_version(hosts: &Hosts) -> Vec<Finding> {
                     way.join(", then ")
                 ),
                 format!(
-                    "pass `--multi-hop`, or set `spec.mke.version` to the newest patch of {}.{}, at least {}, and apply that first",
+                    "pass `--multi-hop`, or set `spec.mke.version` to a recent patch of {}.{}, such as {}, and apply that first",
                     first.version.major(),
                     first.version.minor(),
                     first.version
