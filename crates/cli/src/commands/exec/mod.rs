@@ -149,7 +149,8 @@ async fn run_all(
     let pace = Pace::of(arguments.hosts.parallel);
     let work = |number: usize, stop| {
         let host = &chosen[number];
-        record.follow(number, host, job.run(number, host, stop))
+        // Each async wrapper holds its future twice, so box the large one before it is wrapped.
+        record.follow(number, host, Box::pin(job.run(number, host, stop)))
     };
     let done = parallel::each(&mut world.signals, writer, chosen, pace, || None, work).await?;
     if arguments.output == OutputFormat::Json {
