@@ -24,10 +24,29 @@ pub fn lines(fold: &Fold) -> Vec<Line> {
         Ending::Interrupted => Level::Warn,
         _ => Level::Error,
     };
-    for group in group(&fold.failures) {
-        lines.extend(Line::message(level, block(&group, &fold.titles)));
+    // If a run fails before its plan, a cause that has also excluded workers is shown only once.
+    let mut failures = fold.failures.clone();
+    let mut others = Vec::new();
+    for (host, failure) in &fold.excluded {
+        let failure = failure.clone().on_host(host);
+        let is_same = |known: &Failure| group([known, &failure]).len() == 1;
+        if fold.counts.plans == 0 && fold.failures.iter().any(is_same) {
+            failures.push(failure);
+        } else {
+            let message = format!("excluded: {}", failure.message);
+            let host = Some(host.clone());
+            others.push(Failure {
+                message,
+                host,
+                ..failure
+            });
+        }
     }
-    lines.extend(excluded(fold));
+    for (level, failures) in [(level, failures), (Level::Warn, others)] {
+        for group in group(&failures) {
+            lines.extend(Line::message(level, block(&group, &fold.titles)));
+        }
+    }
     lines.extend(left_running(fold, ended));
     lines.extend(fold.destroyed.iter().map(destroyed));
     if matches!(ended.ending, Ending::Done | Ending::Partial) {
@@ -76,24 +95,6 @@ pub fn pointers(
     // After a successful run, the log path is only shown at debug level.
     let weight = if again { level } else { Level::Debug };
     point(weight, "log", log);
-    lines
-}
-
-fn excluded(fold: &Fold) -> Vec<Line> {
-    let excluded: Vec<Failure> = fold
-        .excluded
-        .iter()
-        .map(|(host, failure)| {
-            let mut failure = failure.clone();
-            failure.host = Some(host.clone());
-            failure.message = format!("excluded: {}", failure.message);
-            failure
-        })
-        .collect();
-    let mut lines = Vec::new();
-    for group in group(&excluded) {
-        lines.extend(Line::message(Level::Warn, block(&group, &fold.titles)));
-    }
     lines
 }
 
