@@ -4,9 +4,16 @@ use config::{Compatibility, Config, Endpoint, Host};
 use fleet::scenario::{HostTraits, Scenario};
 
 use super::build::{balanced_names, file_owners, required_paths};
+use super::own_engine;
 
 /// Returns the assumptions about a cluster and its environment, as phrases that follow "Not checked:".
-pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenario) -> Vec<String> {
+/// `before` is the configuration that the cluster was installed with.
+pub fn assumed(
+    before: Option<&Config>,
+    config: &Config,
+    compatibility: &Compatibility,
+    scenario: &Scenario,
+) -> Vec<String> {
     let mut all: Vec<String> = config
         .unknown_releases(compatibility)
         .into_iter()
@@ -16,7 +23,11 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
         .incompatibility(compatibility)
         .filter(|incompatibility| !incompatibility.is_refused);
     all.extend(untried.map(|it| format!("these releases work together: {}", it.message)));
-    all.extend(systems(config, scenario, System::Linux));
+    all.extend(systems(
+        config,
+        scenario,
+        System::Linux(own_engine::system(before, config).title),
+    ));
     all.extend(systems(config, scenario, System::Windows));
     all.push("hosts reach each other, logins and sudo work, and ports are free".to_owned());
     let (mke, channel) = (config.mke.as_ref(), config.mcr.channel());
@@ -52,6 +63,12 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
             "the repository in `spec.mcr.repoURL` has packages of the channel `{channel}`"
         ));
     }
+    if !own_engine::packages(config).is_empty() {
+        all.push(
+            "the hosts' repositories offer `spec.mcr.packages`, and those packages provide an engine"
+                .to_owned(),
+        );
+    }
     if channel.is_some_and(config::Channel::has_custom_installer) {
         all.push("the installer in `installURLWindows` works like the vendor's".to_owned());
     }
@@ -81,7 +98,8 @@ pub fn assumed(config: &Config, compatibility: &Compatibility, scenario: &Scenar
 /// The default operating system of hosts that the scenario does not describe.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum System {
-    Linux,
+    /// With its name.
+    Linux(&'static str),
     /// Hosts that use WinRM.
     Windows,
 }
@@ -106,7 +124,7 @@ fn systems(config: &Config, scenario: &Scenario, system: System) -> Option<Strin
         some => format!("{} of {} hosts run", some.len(), config.hosts.len()),
     };
     let name = match system {
-        System::Linux => "Ubuntu 22.04",
+        System::Linux(name) => name,
         System::Windows => "Windows Server 2022",
     };
     Some(format!(

@@ -11,6 +11,8 @@ use fleet::scenario::{Entry, HostTraits, Position, Scenario};
 use fleet::{Fleet, HostId};
 use secrecy::ExposeSecret as _;
 
+use crate::{own_engine, without_mke};
+
 /// Default profile for `winRM` hosts. The scenario can override it.
 const WINDOWS: &str = "windows-2022";
 
@@ -45,6 +47,14 @@ pub fn fleet_of(
 ) -> Result<Fleet, Vec<Problem>> {
     let fleet = hosts::fleet(seed, epoch);
     let mut problems = Vec::new();
+    if config.mke.is_none() {
+        let refused = without_mke::refused(scenario).into_iter();
+        problems.extend(refused.map(|(entry, message)| Problem {
+            place: Place::Scenario(scenario.places.at(entry)),
+            message,
+        }));
+    }
+    let linux = own_engine::system(before, config).profile;
     let hosts = hosts_of(before, config);
     // Reserve the configured names, so that generated names do not collide with them.
     let mut taken: BTreeSet<String> = hosts.iter().filter_map(|host| host.name.clone()).collect();
@@ -55,7 +65,7 @@ pub fn fleet_of(
         let count = counts.entry(host.role).or_insert(0);
         *count += 1;
         let in_swarm = swarm_addresses(before, host);
-        match spec_of(host, *count, &in_swarm, scenario, &mut taken) {
+        match spec_of(host, *count, &in_swarm, (scenario, linux), &mut taken) {
             Ok(mut spec) => {
                 let address = spec.aliases.first().map_or("", String::as_str);
                 spec.guests = bastions.get(address).cloned().unwrap_or_default();
@@ -232,7 +242,7 @@ fn spec_of(
     host: &Host,
     count: u32,
     in_swarm: &[IpAddr],
-    scenario: &Scenario,
+    (scenario, linux): (&Scenario, &str),
     taken: &mut BTreeSet<String>,
 ) -> Result<HostSpec, Problem> {
     let (user, address) = match &host.connection {
@@ -267,9 +277,9 @@ fn spec_of(
     spec.aliases = vec![address.clone()];
     spec.aliases.extend(host.name.clone());
     spec.login = user.unwrap_or_else(|| "root".to_owned());
-    if matches!(host.connection, Endpoint::WinRm(_)) {
-        WINDOWS.clone_into(&mut spec.profile);
-    }
+    let is_windows = matches!(host.connection, Endpoint::WinRm(_));
+    let profile = if is_windows { WINDOWS } else { linux };
+    profile.clone_into(&mut spec.profile);
     let given = host.name.as_deref().unwrap_or(&name);
     let traits = scenario.traits_of(&[&address, &name, given]);
     if let Some(traits) = traits {
@@ -402,6 +412,7 @@ fn add_outside(config: &Config, fleet: &Fleet) {
         fleet.add_engine_repository(&channel.repo_url, &channel.name);
         fleet.add_engine_channels(&channel.repo_url);
     }
+    own_engine::publish(config, fleet);
     let of_msr = config.msr.iter().map(config::Msr::registry);
     for registry in
         std::iter::once(config.mke.as_ref().and_then(config::Mke::registry)).chain(of_msr)

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use config::{Compatibility, Config, Endpoint, Fit, Hooks, Host, Role, Version};
+use config::{Compatibility, Config, Endpoint, Fit, Hooks, Host, Role, Stack, Version};
 use fleet::Fleet;
 use fleet::profile::release;
 use fleet::scenario::{HostTraits, Scenario};
 use product::discovery::snapshot::{FORMAT, HostSnapshot, Snapshot};
 use serde_json::json;
+
+use crate::own_engine;
 
 /// Assumed used disk space, in bytes. This is roughly what an MKE node needs.
 const USED: u64 = 12_000_000_000;
@@ -35,7 +37,23 @@ pub fn read(text: &str, config: &Config) -> Result<Option<Snapshot>, String> {
     {
         return Err("none of its hosts is in the configuration".to_owned());
     }
+    if snapshot.mke.is_some() && config.mke.is_none() {
+        return Err("they describe a cluster of another kind".to_owned());
+    }
     Ok(Some(snapshot.assuming(config)))
+}
+
+/// Installs the engines of the real hosts, unless they come from a channel. Such an engine may be older than its swarm.
+pub async fn install_engines(fleet: &Fleet, snapshot: &Snapshot, config: &Config) {
+    if config.stack().has(Stack::Mcr) {
+        return;
+    }
+    for host in &snapshot.hosts {
+        let id = fleet.world(|world| world.host_at(&host.address));
+        if let (Some(id), Some(version)) = (id, &host.engine) {
+            own_engine::install(fleet, id, version, config).await;
+        }
+    }
 }
 
 /// Adds the operating system and hardware of each real host to the scenario, unless the scenario
@@ -79,13 +97,13 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
 /// Returns the configurations to apply, in order, to reproduce the snapshot on bare hosts. The
 /// first installs the cluster and the rest upgrade engines. Empty if the snapshot has no cluster.
 pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
-    let Some(mke) = snapshot
+    let mke = snapshot
         .mke
         .as_deref()
-        .and_then(|text| Version::parse(text).ok())
-    else {
+        .and_then(|text| Version::parse(text).ok());
+    if mke.is_none() && config.mke.is_some() {
         return Vec::new();
-    };
+    }
     let config = &crate::planned::before(&snapshot.steps, config);
     let engine = |host: &HostSnapshot| Version::parse(host.engine.as_deref()?).ok();
     let mut nodes: Vec<&HostSnapshot> = snapshot
@@ -98,8 +116,12 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
     let mut engines: Vec<Version> = nodes.iter().filter_map(|host| engine(host)).collect();
     engines.sort();
     engines.dedup();
-    let least = engines.first();
-    let fit = least.map(|engine| Compatibility::shipped().fits(&mke, engine));
+    if !config.stack().has(Stack::Mcr) {
+        // `install_engines` has given each host its own version.
+        engines.truncate(1);
+    }
+    let oldest = mke.as_ref().zip(engines.first());
+    let fit = oldest.map(|(mke, engine)| Compatibility::shipped().fits(mke, engine));
     let is_refused = matches!(fit, Some(Fit::Refused { .. }));
     let msr = nodes
         .iter()
@@ -110,7 +132,8 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         let hosts = nodes.iter().enumerate().filter_map(|(index, node)| {
             let mut host = host_of(node, config)?;
             host.index = index;
-            host.mcrupgradeskip = engine(node).is_some_and(|own| own < *version);
+            host.mcrupgradeskip =
+                config.stack().has(Stack::Mcr) && engine(node).is_some_and(|own| own < *version);
             Some(host)
         });
         stage.hosts = hosts.collect();
@@ -120,8 +143,8 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
             channel.name = format!("stable-{}{flavour}", version.release().as_str());
             channel.keeps_engine = false;
         }
-        if let Some(configured) = &mut stage.mke {
-            configured.version = mke.clone();
+        if let Some((configured, installed)) = stage.mke.as_mut().zip(mke.as_ref()) {
+            configured.version = installed.clone();
         }
         if let Some((configured, installed)) = stage.msr.as_mut().zip(msr.as_ref()) {
             configured.version = installed.clone();
@@ -215,13 +238,16 @@ pub async fn restore_node_settings(fleet: &Fleet, snapshot: &Snapshot) {
 
 /// Lists the parts of the real cluster that are not copied, for the summary.
 pub fn assumed(path: &str, snapshot: &Snapshot) -> Vec<String> {
+    let (workloads, values) = if snapshot.mke.is_some() {
+        ("services, pods", "variables, files, certificates, licenses")
+    } else {
+        ("services, containers", "variables, files")
+    };
     let mut all = vec![
         format!(
-            "whether the hosts are still as `{path}` describes them; services, pods and data are not copied"
+            "whether the hosts are still as `{path}` describes them; {workloads} and data are not copied"
         ),
-        format!(
-            "changes of variables, files, certificates, licenses and flags, unless `{path}` has them in its plan"
-        ),
+        format!("changes of {values} and flags, unless `{path}` has them in its plan"),
     ];
     let withheld = snapshot
         .hosts

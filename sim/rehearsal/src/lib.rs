@@ -6,10 +6,12 @@ mod assumed;
 mod build;
 pub mod copied;
 pub mod judge;
+mod own_engine;
 mod planned;
 mod recorder;
 mod summary;
 mod watch;
+mod without_mke;
 
 pub use assumed::assumed;
 pub use build::{Place, Problem, add_file_prerequisites, fleet_of};
@@ -17,6 +19,7 @@ pub use planned::Unrehearsed;
 pub use recorder::EventRecorder;
 pub use summary::{Summary, summarise};
 pub use watch::{Outage, Watch};
+pub use without_mke::{needs_mke, with_random_events};
 
 /// The configuration of the built-in example.
 pub const EXAMPLE: &str = include_str!("example.yaml");

@@ -76,6 +76,8 @@ pub struct Summary {
     pub real: Duration,
     pub phases: Vec<PhaseTime>,
     pub disruptive: Vec<PlannedStep>,
+    /// Whether the cluster has the API of MKE.
+    pub has_api: bool,
     /// Time of the first API response.
     pub first_answer: Option<Duration>,
     /// API outages after the first response.
@@ -181,6 +183,7 @@ pub fn summarise(
         real,
         phases: state.phases(),
         disruptive: steps.cloned().collect(),
+        has_api: true,
         first_answer: watch.first_answer(),
         outages: watch.outages(),
         seen_outage_ms: state.run.outage_ms(),
@@ -455,7 +458,9 @@ impl Summary {
             let word = style.paint(Tone::Warn, &format!("{word:8}"));
             add(text, &format!("  {word} {what}: {shown}"));
         }
-        add(text, &format!("  API      {}", self.api()));
+        if self.has_api {
+            add(text, &format!("  API      {}", self.api()));
+        }
         let seen = (self.seen_outage_ms > 0).then(|| {
             let seen = Elapsed(self.seen_outage_ms);
             // The report has only this figure, which is often shorter than the one above.

@@ -18,6 +18,8 @@ const NOTICE: Duration = Duration::from_secs(60);
 pub(super) struct Drill {
     /// Holds the backups of the simulated cluster, apart from those of the real one.
     backups: TempDir,
+    /// Whether the cluster can be backed up.
+    has_mke: bool,
     /// The name and the configuration of each manager.
     managers: Vec<(String, Host)>,
     /// The names of the managers to lose. Empty for `restore`.
@@ -33,7 +35,7 @@ impl Drill {
         let hosts = config.host_names().into_iter().zip(config.hosts.clone());
         let managers = Vec::from_iter(hosts.filter(|(_, host)| host.role == Role::Manager));
         let lost = match arguments.command {
-            RehearsedCommand::Recover => lost_managers(&arguments.lost, &managers)?,
+            RehearsedCommand::Recover => lost_managers(&arguments.lost, &managers, config)?,
             _ if !arguments.lost.is_empty() => {
                 let text = "`--lost` needs `--command recover`";
                 return Err(CliError::Usage(text.to_owned()));
@@ -46,6 +48,7 @@ impl Drill {
         let backups = tempfile::tempdir().map_err(local)?;
         Ok(Some(Self {
             backups,
+            has_mke: config.mke.is_some(),
             managers,
             lost,
         }))
@@ -64,10 +67,12 @@ impl Drill {
         let config = words.iter().skip_while(|word| *word != "--config").take(2);
         let mut backup = vec!["launchpad", "backup", &directory];
         backup.extend(config.map(String::as_str));
-        let made = simulate::install(fleet, setting, &backup).await;
-        made.map_err(|why| {
-            CliError::Usage(format!("the simulated cluster cannot be backed up: {why}"))
-        })?;
+        if self.has_mke {
+            let made = simulate::install(fleet, setting, &backup).await;
+            made.map_err(|why| {
+                CliError::Usage(format!("the simulated cluster cannot be backed up: {why}"))
+            })?;
+        }
         let subject = match self.lost.is_empty() {
             true => self.backup_file()?,
             false => self.lose_managers(fleet, &lost).await,
@@ -117,12 +122,17 @@ fn local(source: std::io::Error) -> CliError {
 }
 
 /// Returns the names of the managers to lose: by default, all but the first.
-fn lost_managers(named: &[String], managers: &[(String, Host)]) -> Result<Vec<String>, CliError> {
+fn lost_managers(
+    named: &[String],
+    managers: &[(String, Host)],
+    config: &Config,
+) -> Result<Vec<String>, CliError> {
     if managers.len() < 2 {
-        return Err(
-            CliError::Usage("a cluster with one manager has no survivor".to_owned())
-                .hint("rehearse `--command restore`"),
-        );
+        let error = CliError::Usage("a cluster with one manager has no survivor".to_owned());
+        return Err(match config.mke {
+            Some(_) => error.hint("rehearse `--command restore`"),
+            None => error,
+        });
     }
     Ok(match named.is_empty() {
         true => managers[1..].iter().map(|(name, _)| name.clone()).collect(),

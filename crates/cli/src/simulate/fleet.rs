@@ -140,6 +140,7 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     world.print(&greeting)?;
     let server = Arc::new(ControlServer {
         fleet: built,
+        has_mke: config.mke.is_some(),
         simulation,
         listeners,
     });
@@ -261,7 +262,7 @@ async fn build(simulation: &Simulation, config: Config, plan: Plan) -> Result<Fl
         if plan.is_installed {
             install(&fleet, &config, &plan).await?;
         }
-        let scenario = plan.scenario.drawn(&fleet, plan.seed);
+        let scenario = rehearsal::with_random_events(plan.scenario, &config, &fleet, plan.seed);
         scenario
             .apply(&fleet)
             .map_err(|error| CliError::Usage(format!("invalid scenario: {error}")))?;
@@ -314,14 +315,22 @@ fn apis(config: &Config, fleet: &Fleet) -> BTreeMap<HostId, u16> {
 }
 
 fn greeting(files: &Files, listeners: &Listeners, pace: Pace) -> String {
-    let mut table = Table::new(["HOST", "SSH", "WINRM", "MKE API"]);
+    // `kind: swarm` has neither an API nor Windows hosts.
+    let has_api = listeners.opened().iter().any(|one| one.api.is_some());
+    let columns = if has_api { 4 } else { 2 };
+    let mut table = Table::new(
+        ["HOST", "SSH", "WINRM", "MKE API"]
+            .into_iter()
+            .take(columns),
+    );
     for listener in listeners.opened() {
-        table.row([
+        let cells = [
             Some(listener.name.clone()),
             Some(listener.address.to_string()),
             listener.win_rm.map(|address| address.to_string()),
             listener.api.map(|address| address.to_string()),
-        ]);
+        ];
+        table.row(cells.into_iter().take(columns));
     }
     let time = match pace {
         Pace::Real => "real time".to_owned(),
@@ -504,49 +513,36 @@ fn tables(world: &World, received: &Value, has_processes: bool) -> String {
         Value::String(text) => Some(text.clone()),
         other => Some(other.to_string()),
     };
-    let table = |header: &[&str], keys: &[&str], rows: &[Value]| {
-        let mut table = Table::new(header.iter().copied());
+    let table = |columns: &[(&str, &str)], rows: &[Value]| {
+        let mut table = Table::new(columns.iter().map(|(title, _)| *title));
         for row in rows {
-            table.row(keys.iter().map(|key| cell(&row[*key])));
+            table.row(columns.iter().map(|(_, key)| cell(&row[*key])));
         }
         world.table(&table)
     };
     let hosts = rows("hosts");
-    let mut text = table(
-        &[
-            "HOST",
-            "SSH",
-            "MKE API",
-            "USER",
-            "POWER",
-            "CONNECTIONS",
-            "COMMANDS",
-            "ROUND TRIPS",
-            "SENT",
-            "RECEIVED",
-            "DIALS",
-        ],
-        &[
-            "name",
-            "address",
-            "api",
-            "user",
-            "power",
-            "connections",
-            "commands",
-            "roundTrips",
-            "sent",
-            "received",
-            "dials",
-        ],
-        &hosts,
-    );
+    let mut columns = vec![
+        ("HOST", "name"),
+        ("SSH", "address"),
+        ("MKE API", "api"),
+        ("USER", "user"),
+        ("POWER", "power"),
+        ("CONNECTIONS", "connections"),
+        ("COMMANDS", "commands"),
+        ("ROUND TRIPS", "roundTrips"),
+        ("SENT", "sent"),
+        ("RECEIVED", "received"),
+        ("DIALS", "dials"),
+    ];
+    if hosts.iter().all(|host| host["api"].is_null()) {
+        columns.retain(|(_, key)| *key != "api");
+    }
+    let mut text = table(&columns, &hosts);
     for host in hosts.iter().filter(|_| has_processes) {
         let processes = host["processes"].as_array().cloned().unwrap_or_default();
         text.push('\n');
         text.push_str(&table(
-            &["PID", "USER", "COMMAND"],
-            &["pid", "user", "command"],
+            &[("PID", "pid"), ("USER", "user"), ("COMMAND", "command")],
             &processes,
         ));
     }
@@ -554,8 +550,7 @@ fn tables(world: &World, received: &Value, has_processes: bool) -> String {
     if !missing.is_empty() {
         text.push_str("\nRequested, but not simulated:\n");
         text.push_str(&table(
-            &["HOST", "PROGRAM", "WHAT"],
-            &["host", "program", "what"],
+            &[("HOST", "host"), ("PROGRAM", "program"), ("WHAT", "what")],
             &missing,
         ));
     }

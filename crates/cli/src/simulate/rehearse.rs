@@ -74,6 +74,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         },
         text,
     ) = configuration(world, &arguments.cluster).await?;
+    refuse_other_kind(arguments, &config)?;
     let mut scenario = scenario(world, arguments.scenario.as_deref()).await?;
     let (start, planned) = start(world, arguments, &config).await?;
     if let Start::Copied(_, snapshot) = &start {
@@ -172,7 +173,11 @@ fn unchecked(
         Start::Bare | Start::Installed | Start::Like(..) => Vec::new(),
     };
     let compatibility = config::World::compatibility(world);
-    all.extend(rehearsal::assumed(config, compatibility, scenario));
+    let before = match start {
+        Start::Like(_, before) => Some(&**before),
+        Start::Bare | Start::Installed | Start::Copied(..) => None,
+    };
+    all.extend(rehearsal::assumed(before, config, compatibility, scenario));
     if arguments.bundle.is_some() {
         all.push(
             "whether the packages and images in the bundle work: the plan was checked with the \
@@ -204,6 +209,23 @@ fn refuse_other_flags(arguments: &RehearseArguments) -> Result<(), CliError> {
         return Ok(());
     };
     Err(CliError::Usage(text.to_owned()))
+}
+
+/// Rejects what `kind: swarm` lacks before a cluster is installed for it. `apply` rejects its own flags.
+fn refuse_other_kind(arguments: &RehearseArguments, config: &Config) -> Result<(), CliError> {
+    let what = if arguments.command == RehearsedCommand::Restore {
+        "--command restore"
+    } else if arguments.bundle.is_some() {
+        "--bundle"
+    } else {
+        return Ok(());
+    };
+    if config.mke.is_some() {
+        return Ok(());
+    }
+    Err(CliError::Usage(format!(
+        "`{what}` does not apply to `kind: swarm`"
+    )))
 }
 
 /// Returns the initial state, and the steps that were planned in it. The default is bare for `apply`,
@@ -239,7 +261,9 @@ async fn start(
     };
     match read {
         Ok(None) => {}
-        Ok(Some(snapshot)) if snapshot.mke.is_none() => return Ok((Start::Bare, snapshot.steps)),
+        Ok(Some(snapshot)) if snapshot.mke.is_none() && config.mke.is_some() => {
+            return Ok((Start::Bare, snapshot.steps));
+        }
         Ok(Some(snapshot)) => {
             let planned = snapshot.steps.clone();
             return Ok((Start::Copied(path, Box::new(snapshot)), planned));
@@ -549,6 +573,9 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
                 .hint(format!("see more with `{}`", Suggest::Rehearse { options }))
         })?;
     }
+    if let Start::Copied(_, snapshot) = &job.start {
+        copied::install_engines(&fleet, snapshot, &job.config).await;
+    }
     for stage in &stages {
         if let Some(channel) = stage.mcr.channel() {
             fleet.add_engine_repository(&channel.repo_url, &channel.name);
@@ -579,7 +606,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
         words.extend(drill.prepare(&fleet, setting, &job.words).await?);
     }
     let given = job.scenario.events.len();
-    let scenario = job.scenario.drawn(&fleet, job.seed);
+    let scenario = rehearsal::with_random_events(job.scenario, &job.config, &fleet, job.seed);
     let start = fleet.elapsed();
     if let Err(error) = scenario.apply(&fleet) {
         return Err(CliError::Usage(format!("invalid scenario: {error}")));
@@ -608,6 +635,7 @@ async fn rehearse(job: Job) -> Result<(u8, Summary), CliError> {
     let mut summary = rehearsal::summarise(&fleet, &recorder, &watch, started.elapsed());
     let occurred = scenario.events.iter();
     let occurred = occurred.filter(|event| event.has_come(&fleet, start));
+    summary.has_api = mke.is_some();
     summary.add_killed(&fleet, &watch, occurred);
     summary.drawn = scenario.events[given..].to_vec();
     summary.missed = scenario

@@ -25,6 +25,8 @@ use super::{Invariant, Violations, restart};
 /// The name of every canary.
 const CANARY: &str = "canary";
 
+const DOCKERD: [&str; 2] = ["/usr/bin/dockerd", "/usr/sbin/dockerd"];
+
 /// The swarm config that holds the MKE state. Each installation creates a new one.
 const MKE_STATE: &str = "ucp-cluster-state";
 
@@ -70,6 +72,7 @@ pub(super) struct Inventory {
     swarms: usize,
     /// The swarms that contain configured hosts, by index.
     clusters: BTreeMap<usize, Cluster>,
+    keeps_engines: bool,
 }
 
 struct Cluster {
@@ -130,6 +133,7 @@ impl Inventory {
         Self {
             swarms: world.engines.swarms.len(),
             clusters,
+            keeps_engines: layout.keeps_engines,
         }
     }
 
@@ -171,7 +175,7 @@ impl Inventory {
                 cluster.check(world, *swarm, steps, violations);
             }
             for node in cluster.nodes.values() {
-                node.check_data(world, steps, violations);
+                node.check_data(world, steps, self.keeps_engines, violations);
             }
             if !steps.covers(&Resource::RegistryImages) && cluster.has_lost_images(world) {
                 violations.add(Invariant::Data, "the images in MSR are gone".to_owned());
@@ -325,12 +329,22 @@ impl Node {
     }
 
     /// Checks the engine and its data, which outlive the node.
-    fn check_data(&self, world: &World, steps: &Steps, violations: &mut Violations) {
-        let declares = |kind| steps.declares_for(kind, Target::Host(self.host));
+    fn check_data(
+        &self,
+        world: &World,
+        steps: &Steps,
+        keeps_engine: bool,
+        violations: &mut Violations,
+    ) {
+        let declares = |kind| !keeps_engine && steps.declares_for(kind, Target::Host(self.host));
         let Some(before) = self.data.as_ref().filter(|_| !declares(LossKind::Data)) else {
             return;
         };
         let name = &world.hosts[self.host.0].name;
+        let files = &world.hosts[self.host.0].files;
+        if keeps_engine && !DOCKERD.iter().any(|path| files.exists(path)) {
+            violations.add(Invariant::Data, format!("{name} has lost its engine"));
+        }
         if self.could_restart
             && !declares(LossKind::Software)
             && let Err(why) = restart::check(world, self.host)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use config::{Role, Share};
+use config::{Role, Share, Stack};
 use fleet::world::World;
 use fleet::{Fleet, HostId};
 use phase::{Bound, Disruption, Effect, PlannedStep};
@@ -20,6 +20,8 @@ pub(super) struct Layout {
     /// Maximum number of workers that may be unavailable at the same time.
     pub(super) window: usize,
     pub(super) mke_port: u16,
+    /// Whether the engines belong to the administrator, so that not even a plan may give up one of them, or its data.
+    pub(super) keeps_engines: bool,
     /// Start time of the run, relative to the start of the fleet.
     pub(super) began: Duration,
 }
@@ -49,6 +51,7 @@ impl Layout {
             selected,
             window: window.max(1),
             mke_port: run.controller_port().unwrap_or(443),
+            keeps_engines: !run.config.stack().has(Stack::Mcr),
             began: fleet.elapsed(),
         }
     }

@@ -42,7 +42,8 @@ use self::workloads::Workloads;
 pub enum Invariant {
     /// The swarm, its nodes and MKE keep their ids, and the swarm keeps its settings.
     Identity,
-    /// Workloads and data survive, unless the plan declares their loss.
+    /// Workloads and data survive, unless the plan declares their loss. Without a channel, engines and their
+    /// volumes always survive.
     Data,
     /// The run never breaks a majority, unless the plan announces the outage.
     Majority,

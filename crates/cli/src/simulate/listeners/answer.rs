@@ -15,6 +15,7 @@ use crate::sys::socket::{UnixListener, UnixStream};
 /// A running fleet that serves control requests.
 pub(crate) struct ControlServer {
     pub(crate) fleet: Fleet,
+    pub(crate) has_mke: bool,
     /// The thread that runs the hosts.
     pub(crate) simulation: Simulation,
     pub(crate) listeners: Listeners,
@@ -118,6 +119,10 @@ impl ControlServer {
             Ok(scenario) => scenario,
             Err(error) => return Ok(Frame::Refused(error.to_string())),
         };
+        if !self.has_mke && scenario.events.iter().any(rehearsal::needs_mke) {
+            let text = "this fault does not apply to `kind: swarm`";
+            return Ok(Frame::Refused(text.to_owned()));
+        }
         let fleet = self.fleet.clone();
         let applied = self.simulation.run(async move { scenario.apply(&fleet) });
         Ok(match applied.await? {
