@@ -6,6 +6,7 @@
 //! | `trace` | a command without a home directory, and its events |
 //! | `site` | the fixture: hosts, their configuration, and the workloads of a cluster in use |
 //! | `shared` | installs that run once for many tests |
+//! | `wording` | the search for MKE in the output of every run with `kind: swarm` |
 //! | `binary` | the binary as a process |
 
 pub(crate) mod binary;
@@ -14,6 +15,7 @@ pub(crate) mod shared;
 pub(crate) mod site;
 pub(crate) mod trace;
 mod transcript;
+pub(crate) mod wording;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

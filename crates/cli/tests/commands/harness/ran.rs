@@ -11,6 +11,7 @@ use secrecy::SecretString;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::site::PASSWORD;
+use super::wording::Forbidden;
 use super::{move_in, run_judged, world};
 use crate::command_line;
 
@@ -133,6 +134,7 @@ pub(crate) async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given
     let line = format!("launchpad {}", words.join(" "));
     // Help texts and completion scripts name commands, but suggest none.
     let is_help = words.contains(&"help") || words.contains(&"completion");
+    let forbidden = Forbidden::of(fleet, config, words);
     let status = run_judged(fleet, world, words).await;
     let status = status.unwrap_or_else(|broken| panic!("{broken}{}", stderr.text()));
     let ran = Ran {
@@ -143,6 +145,9 @@ pub(crate) async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given
         asked: asked.text(),
         home,
     };
+    if let Err(found) = forbidden.check_all(&ran) {
+        panic!("{}\n{found}", ran.line);
+    }
     if !is_help {
         command_line::hints::assert_valid(&ran);
     }

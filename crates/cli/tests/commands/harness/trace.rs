@@ -12,6 +12,7 @@ use phase::{Envelope, Sink};
 use rehearsal::judge::Judge;
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use crate::harness::wording::Forbidden;
 use crate::harness::{self, run_with_judge};
 
 /// The signals that the simulated user sends.
@@ -206,6 +207,7 @@ pub(crate) async fn execute(
 ) -> Result<Trace, String> {
     let printed = Capture::default();
     let event_log = EventRecorder::default();
+    let forbidden = Forbidden::of(fleet, &config, words);
     let mut world = world(fleet, config, &printed, signals);
     world.amend_phases = amend_phases;
     world.listeners.push(Arc::new(event_log.clone()));
@@ -219,6 +221,7 @@ pub(crate) async fn execute(
         ));
     };
     let status = status.map_err(|broken| broken + &printed)?;
+    forbidden.check(&format!("{printed}\n{}", event_log.text()))?;
     wait_for_probes(fleet).await;
     let mut trace = Trace {
         status,

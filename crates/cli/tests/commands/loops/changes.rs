@@ -14,7 +14,7 @@ use cli::world::AmendPhases;
 use config::Role;
 use fleet::build::HostSpec;
 use fleet::daemon::mke::kubernetes::{Budget, Kind, Limit, Workload};
-use fleet::scenario::{self, InjectionPoint};
+use fleet::scenario::InjectionPoint;
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
@@ -30,6 +30,7 @@ use crate::loops::event::{self, Event};
 use crate::loops::mutation::{self, MIRROR, NEWER_CHANNEL, PROXY, REGISTRY};
 use crate::loops::trial::{TRIES, await_interrupted_backup, check_run, must_succeed};
 use crate::site::in_use;
+use crate::site::kind::{self, Roles};
 use crate::site::settle;
 
 /// The state of the cluster before the change.
@@ -75,10 +76,11 @@ impl Trial {
     fn draw(seed: u64) -> (Self, Fleet) {
         let mut seeds = SmallRng::seed_from_u64(seed);
         let [shape, mut state, mut faults] = [(); 3].map(|()| SmallRng::from_rng(&mut seeds));
-        let mut draft = Draft::new(shape);
+        let mut draft = Draft::new(shape, kind::Kind::of(seed), Roles::of(seed));
+        let has_workers = draft.count("worker") > 0;
         let (before, installed) = (draft.document.to_string(), draft.machines.len());
         let initial_mcr = draft.document["spec"]["mcr"].clone();
-        // The managers are the first machines, and two workers follow.
+        // The managers are the first machines, and two workers may follow.
         let managers = draft.count("manager");
         let leader = HostId(state.random_range(0..managers));
         let damage = [Start::Dead, Start::Stopped, Start::Wiped];
@@ -106,13 +108,13 @@ impl Trial {
             let kept: Vec<bool> = old.map(|one| draft.lists(one)).collect();
             draft.may_be_refused |= !kept.is_empty() && !kept.contains(&true);
         }
-        let fleet = fleet_of(seed, &draft.machines);
-        let (event, place) = draw_fault(&mut faults, &fleet, &draft.machines);
+        let fleet = fleet_of(seed, draft.kind, &draft.machines);
+        let (event, place) = draw_fault(&mut faults, &fleet, &draft);
         let careless = PHASES.choose(&mut seeds).copied();
         let worker = HostId(managers + state.random_range(0..2));
-        let history = HISTORIES
-            .choose(&mut state)
-            .filter(|_| state.random_bool(0.3));
+        let history = HISTORIES.choose(&mut state).filter(|(_, harm)| {
+            state.random_bool(0.3) && has_workers && harm.applies_to(draft.kind)
+        });
         let history = history.map(|(_, harm)| (harm.clone(), worker));
         // Only a change of packages can be refused because of packages.
         let changes_packages = draft.document["spec"]["mcr"] != initial_mcr;
@@ -171,7 +173,7 @@ impl Trial {
             let count = machines
                 .filter(|one| one.role.parse() == Ok(phase.role))
                 .count();
-            phase.role == Role::Worker || count >= 3
+            count >= if phase.role == Role::Worker { 1 } else { 3 }
         };
         let Some(phase) = self.careless.filter(applies) else {
             return Ok(());
@@ -247,19 +249,17 @@ fn is_refusal(ran: &Trace) -> bool {
     ran.status != 0 && !has_begun
 }
 
-fn spec_of(machine: &Machine) -> HostSpec {
-    HostSpec::new(&machine.name, machine.address.parse().unwrap())
-}
-
 /// Returns bare hosts, and all external services that a mutation can refer to.
-pub(crate) fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
+pub(crate) fn fleet_of(seed: u64, kind: kind::Kind, machines: &[Machine]) -> Fleet {
     let fleet = fleet_with_seed(seed);
     let mut managers = Vec::new();
     for machine in machines {
-        let host = fleet.add_host(&spec_of(machine)).unwrap();
+        let mut spec = HostSpec::new(&machine.name, machine.address.parse().unwrap());
+        kind.adjust(&mut spec);
+        let host = fleet.add_host(&spec).unwrap();
         managers.extend((machine.role == "manager").then_some(host));
     }
-    fleet.add_archive();
+    kind.add_archive(&fleet);
     for repository in [config::REPO_URL, MIRROR] {
         fleet.add_engine_repository(repository, "stable-25.0");
         fleet.add_engine_repository(repository, NEWER_CHANNEL);
@@ -273,7 +273,8 @@ pub(crate) fn fleet_of(seed: u64, machines: &[Machine]) -> Fleet {
 
 /// Picks a fault for half of the trials. The choice is biased towards early commands, because every
 /// run sends them.
-fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event, (HostId, u64)) {
+fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, draft: &Draft) -> (Event, (HostId, u64)) {
+    let machines = &draft.machines;
     let host = rng.random_range(0..machines.len());
     let latest = *[8, 20, 50].choose(rng).unwrap();
     let command = rng.random_range(1..=latest);
@@ -285,7 +286,7 @@ fn draw_fault(rng: &mut SmallRng, fleet: &Fleet, machines: &[Machine]) -> (Event
     let event = match rng.random_range(0..20) {
         0..10 => Event::Nothing,
         10 => Event::Abort(rng.random_range(1..=2)),
-        _ => Event::Strike(Box::new(scenario::draw(rng, fleet, place, &others))),
+        _ => event::strike(rng, draft.kind, fleet, &place, &others),
     };
     (event, (HostId(host), command))
 }
@@ -298,7 +299,12 @@ impl fmt::Display for Trial {
             .map(|one| one.name.as_str());
         let names = names.collect::<Vec<_>>().join(" ");
         let name = |host: HostId| &machines[host.0].name;
-        write!(f, "{names}, led by {}", name(self.leader))?;
+        write!(
+            f,
+            "{:?}: {names}, led by {}",
+            self.draft.kind,
+            name(self.leader)
+        )?;
         if self.start != Start::Healthy {
             write!(f, "; {:?}: {}", self.start, name(self.damaged))?;
         }

@@ -10,6 +10,7 @@ use fleet::scenario::{EventKind, Scenario};
 use fleet::{Fleet, HostId};
 
 use crate::harness::trace::block_on_simulated;
+use crate::site::kind::Kind;
 use crate::site::settle;
 use crate::status::describe::inject;
 use crate::{EPOCH, reinstall};
@@ -329,6 +330,20 @@ fn fault(name: &str, host: &str) -> Scenario {
 }
 
 impl Harm {
+    /// Returns whether a cluster of this kind has what the harm damages.
+    pub(crate) fn applies_to(&self, kind: Kind) -> bool {
+        let of_mke = [
+            UNINSTALLED,
+            FROZEN,
+            SWEPT,
+            Self::Script(crate::mke::etcd::FILL),
+            Self::Script(crate::mke::mke4::ENABLE_K0S),
+            Self::Fault("api-answers".to_owned()),
+        ];
+        let is_of_packages = matches!(self, Self::Script(script) if script.contains("apt"));
+        (kind.has_mke() || !of_mke.contains(self)) && (kind.has_channel() || !is_of_packages)
+    }
+
     /// Damages a host of a fleet whose first host is a manager, and whose addresses count from 10.0.0.1.
     pub(crate) async fn inflict(&self, fleet: &Fleet, victim: HostId) {
         let name = fleet.host(victim, |host| host.name.clone());

@@ -19,6 +19,7 @@ use rand::{Rng as _, SeedableRng as _};
 use crate::harness::trace::{Series, Trace, block_on_simulated};
 use crate::loops::trial::check_run;
 use crate::site::fragile::{BREAKING_COMMAND, BREAKING_SETTINGS, is_broken, workers};
+use crate::site::kind::Kind;
 use crate::site::stack::{Database, Stack};
 use crate::site::{Site, settle};
 
@@ -29,6 +30,7 @@ const NOTICE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone)]
 struct Trial {
+    kind: Kind,
     workers: usize,
     stack: Stack,
     rollout: Rollout,
@@ -70,14 +72,14 @@ struct History {
     reason = "the outcomes of many seeds are counted"
 )]
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let trial = Trial::draw(&mut SmallRng::seed_from_u64(seed));
+    let trial = Trial::draw(&mut SmallRng::seed_from_u64(seed), Kind::of(seed));
     let outcome = block_on_simulated(trial.play()).map_err(|why| format!("{trial:?}\n{why}"))?;
     println!("dependencies, seed {seed}: {outcome}");
     Ok(())
 }
 
 impl Trial {
-    fn draw(rng: &mut SmallRng) -> Self {
+    fn draw(rng: &mut SmallRng, kind: Kind) -> Self {
         let workers = *[2, 3, 3, 3, 4, 5].choose(rng).unwrap();
         let mut some = |counts: &[usize]| {
             let count = *counts.choose(rng).unwrap();
@@ -94,7 +96,7 @@ impl Trial {
                 starts_in: Duration::from_secs(rng.random_range(5..=90)),
                 has_health_check: rng.random(),
             },
-            clients_are_pods: rng.random_ratio(1, 4),
+            clients_are_pods: rng.random_ratio(1, 4) && kind.has_mke(),
             clients_are_slow: rng.random_ratio(1, 3),
             crashes_late: rng.random_ratio(1, 3),
         };
@@ -104,6 +106,7 @@ impl Trial {
             Rollout::DrainAndReboot,
         ];
         Self {
+            kind,
             workers,
             stack,
             rollout: *rollouts.choose(rng).unwrap(),
@@ -115,7 +118,7 @@ impl Trial {
 
     /// Returns the outcome.
     async fn play(&self) -> Result<String, String> {
-        let site = Site::installed(&HOSTS[..=self.workers], &[]).await;
+        let site = Site::installed_as(self.kind, &HOSTS[..=self.workers], &[], &[]).await;
         self.stack.deploy(&site).await;
         let history = Arc::new(Mutex::default());
         tokio::spawn(follow(

@@ -18,6 +18,7 @@ use crate::harness::trace::{Trace, block_on_simulated};
 use crate::loops::damage::Harm;
 use crate::loops::event::Event;
 use crate::loops::trial::must_succeed;
+use crate::site::kind::Kind;
 use crate::site::settle;
 
 /// Counts every command but the first `status` and the last.
@@ -47,6 +48,12 @@ pub(crate) enum Disaster {
 }
 
 impl Disaster {
+    /// The others strike MKE or MSR, or leave nothing but a backup.
+    fn applies_to_a_swarm(self) -> bool {
+        self.leaves_cluster_working()
+            || matches!(self, Self::Managers(1 | 2) | Self::SecondRecovery)
+    }
+
     fn leaves_cluster_working(self) -> bool {
         matches!(
             self,
@@ -75,6 +82,7 @@ const DISASTERS: [Disaster; 15] = [
 
 #[derive(Debug, Clone, Copy)]
 struct Scenario {
+    kind: Kind,
     disaster: Disaster,
     /// Whether hosts come back bare, instead of staying off.
     are_wiped: bool,
@@ -100,20 +108,24 @@ struct Trial {
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
     let mut rng = SmallRng::seed_from_u64(seed);
-    let disaster = *DISASTERS.choose(&mut rng).unwrap();
-    run_with(seed, rng, disaster)
+    let kind = Kind::of(seed);
+    let mut disasters = DISASTERS.to_vec();
+    disasters.retain(|one| kind.has_mke() || one.applies_to_a_swarm());
+    let disaster = *disasters.choose(&mut rng).unwrap();
+    run_with(seed, rng, kind, disaster)
 }
 
-fn run_with(seed: u64, mut rng: SmallRng, disaster: Disaster) -> Result<(), String> {
+fn run_with(seed: u64, mut rng: SmallRng, kind: Kind, disaster: Disaster) -> Result<(), String> {
     let scenario = Scenario {
+        kind,
         disaster,
         are_wiped: rng.random(),
-        has_msr: rng.random_ratio(1, 3) || disaster == Disaster::MsrLost,
+        has_msr: rng.random_ratio(1, 3) && kind.has_mke() || disaster == Disaster::MsrLost,
         has_swarm_backup: rng.random(),
     };
     block_on_simulated(async {
         let mut trial = Trial {
-            operator: Operator::new(seed, scenario.has_msr),
+            operator: Operator::new(seed, kind, scenario.has_msr),
             rng,
             commands: 0,
             has_new_swarm: false,
@@ -131,19 +143,23 @@ impl Trial {
         settle().await;
         operator.on(MANAGERS[0], PLANT).await?;
         let data = operator.data().await?;
-        let backup = match scenario.has_swarm_backup {
-            true => "backup --swarm --yes",
-            false => "backup",
-        };
-        let backup = operator.launchpad(backup).await?;
-        must_succeed(&backup)?;
+        let mut backup = Trace::default();
+        if scenario.kind.has_mke() {
+            let line = if scenario.has_swarm_backup {
+                "backup --swarm --yes"
+            } else {
+                "backup"
+            };
+            backup = operator.launchpad(line).await?;
+            must_succeed(&backup)?;
+        }
         settle().await;
         self.inject(scenario, &backup).await?;
 
         self.follow_hints().await?;
 
         if self.operator.data().await? != data {
-            return Err("MKE or MSR has lost its data".to_owned());
+            return Err("the cluster has lost its data".to_owned());
         }
         let has_survivor = !matches!(
             scenario.disaster,
@@ -439,14 +455,15 @@ fn hints_repair_what_only_looks_like_a_lost_cluster() {
         .into_iter()
         .filter(|one| one.leaves_cluster_working() || *one == Disaster::SecondRecovery);
     for disaster in disasters {
-        run_with(1, SmallRng::seed_from_u64(1), disaster).unwrap_or_else(|why| panic!("{why}"));
+        run_with(1, SmallRng::seed_from_u64(1), Kind::Mke, disaster)
+            .unwrap_or_else(|why| panic!("{why}"));
     }
 }
 
 #[test]
 fn an_empty_mke_is_noticed() {
     block_on_simulated(async {
-        let mut operator = Operator::new(1, false);
+        let mut operator = Operator::new(1, Kind::Mke, false);
         must_succeed(&operator.launchpad("apply").await.unwrap()).unwrap();
         let before = operator.data().await.unwrap();
 

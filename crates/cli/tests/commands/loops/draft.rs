@@ -9,9 +9,13 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use serde_json::{Value, json};
 
 use crate::site::PASSWORD;
+use crate::site::kind::{Kind, PACKAGES, Roles};
 
 /// The DNS name of the load balancer in front of the managers.
 pub(crate) const BALANCER: &str = "mke.example.com";
+
+/// The code of a key that does not apply to the kind.
+const NOT_FOR_KIND: &str = "LP-C0118";
 
 /// A simulated host. It remains in the fleet after it is removed from the configuration.
 #[derive(Clone)]
@@ -24,6 +28,7 @@ pub(crate) struct Machine {
 #[derive(Clone)]
 pub(crate) struct Draft {
     pub(crate) rng: SmallRng,
+    pub(crate) kind: Kind,
     pub(crate) document: Value,
     /// The local files that the document names.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
@@ -37,19 +42,24 @@ pub(crate) struct Draft {
 
 impl Draft {
     /// Generates a random cluster, with its hosts in random order.
-    pub(crate) fn new(mut rng: SmallRng) -> Self {
+    pub(crate) fn new(mut rng: SmallRng, kind: Kind, roles: Roles) -> Self {
+        let (managers, workers): (&[usize], &[usize]) = match roles {
+            Roles::OneNode => (&[1], &[0]),
+            Roles::OnlyManagers => (&[3], &[0]),
+            Roles::WithWorkers => (&[1, 2, 3, 3, 3, 3, 3, 5], &[2, 2, 3]),
+        };
         let counts = [
-            ("manager", &[1, 2, 3, 3, 3, 3, 3, 5][..]),
-            ("worker", &[2, 2, 3]),
-            ("msr", &[0, 0, 0, 0, 1, 3]),
+            ("manager", managers),
+            ("worker", workers),
+            ("msr", &[0, 0, 0, 0, 1, 3][..]),
         ];
         let counts = counts.map(|(role, counts)| (role, *counts.choose(&mut rng).unwrap()));
-        Self::with(rng, counts)
+        Self::with(rng, kind, counts)
     }
 
-    /// Returns a cluster with this number of hosts in each role, in random order.
-    pub(crate) fn with(rng: SmallRng, counts: [(&'static str, usize); 3]) -> Self {
-        let document = json!({
+    /// Returns a cluster with this number of hosts in each role that its kind has, in random order.
+    pub(crate) fn with(rng: SmallRng, kind: Kind, counts: [(&'static str, usize); 3]) -> Self {
+        let mut document = json!({
             "apiVersion": "launchpad.mirantis.com/mke/v1.6",
             "kind": "mke",
             "metadata": {"name": "trial"},
@@ -64,8 +74,10 @@ impl Draft {
                 },
             },
         });
+        convert(&mut document, kind);
         let mut draft = Self {
             rng,
+            kind,
             document,
             files: BTreeMap::new(),
             machines: Vec::new(),
@@ -73,11 +85,25 @@ impl Draft {
             may_be_refused: false,
         };
         for (role, count) in counts {
-            (0..count).for_each(|_| drop(draft.add(role)));
+            if kind.has_mke() || role != "msr" {
+                (0..count).for_each(|_| drop(draft.add(role)));
+            }
         }
         let hosts = draft.document["spec"]["hosts"].as_array_mut().unwrap();
         hosts.shuffle(&mut draft.rng);
         draft
+    }
+
+    /// Returns whether the document still has its kind, and only keys that apply to it.
+    pub(crate) fn suits_kind(&self) -> bool {
+        let source = config::Source {
+            name: "launchpad.yaml".to_owned(),
+            text: self.document.to_string().into(),
+        };
+        let problems = config::load(source, &config::EmptyWorld).err();
+        (self.document["kind"] != "swarm") == self.kind.has_mke()
+            && self.document["spec"]["mcr"]["channel"].is_string() == self.kind.has_channel()
+            && problems.is_none_or(|problems| !problems.to_string().contains(NOT_FOR_KIND))
     }
 
     pub(crate) fn hosts(&mut self) -> &mut Vec<Value> {
@@ -194,6 +220,20 @@ impl Draft {
         let mut machines = self.machines.iter();
         let machine = machines.find(|one| host["ssh"]["address"] == *one.address);
         machine.unwrap().clone()
+    }
+}
+
+/// Gives a document with MKE and a channel another kind.
+pub(crate) fn convert(document: &mut Value, kind: Kind) {
+    document["kind"] = json!(kind.name());
+    let spec = document["spec"].as_object_mut().unwrap();
+    if !kind.has_mke() {
+        spec.remove("mke");
+    }
+    if kind == Kind::Packages {
+        spec["mcr"] = json!({"packages": PACKAGES});
+    } else if !kind.has_channel() {
+        spec.remove("mcr");
     }
 }
 

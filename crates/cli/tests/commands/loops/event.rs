@@ -17,6 +17,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use crate::harness::trace::Signals;
 use crate::harness::trace::Trace;
 use crate::loops::layout::{BASTION, Layout};
+use crate::site::kind::Kind;
 
 /// The operation into which a fault is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,6 +114,11 @@ fn random_fault(rng: &mut SmallRng, length: Duration) -> EventSpec {
 
 /// Picks the hosts and the operation for a seed.
 pub(crate) fn draw(seed: u64) -> (SmallRng, Layout, Work) {
+    draw_for(seed, Kind::of(seed))
+}
+
+/// Like [`draw`], for a trial that does not suit the kind of its seed.
+pub(crate) fn draw_for(seed: u64, kind: Kind) -> (SmallRng, Layout, Work) {
     let mut rng = SmallRng::seed_from_u64(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let mut order = Layout::PLAIN.order;
     for at in (1..order.len()).rev() {
@@ -129,8 +135,28 @@ pub(crate) fn draw(seed: u64) -> (SmallRng, Layout, Work) {
         Work::Reset,
     ];
     let drawn = *works.choose(&mut rng).unwrap();
-    let work = if seed % 10 == 9 { Work::Release } else { drawn };
-    (rng, Layout::of(seed, order), work)
+    let work = match drawn {
+        _ if seed % 10 == 9 && kind.has_mke() => Work::Release,
+        Work::Upgrade if !kind.has_channel() => Work::Change,
+        work => work,
+    };
+    (rng, Layout::of(seed, kind, order), work)
+}
+
+/// Picks a simulated fault that can strike a cluster of this kind.
+pub(crate) fn strike(
+    rng: &mut SmallRng,
+    kind: Kind,
+    fleet: &Fleet,
+    place: &InjectionPoint,
+    others: &[String],
+) -> Event {
+    loop {
+        let event = scenario::draw(rng, fleet, place.clone(), others);
+        if kind.has_mke() || !rehearsal::needs_mke(&event) {
+            return Event::Strike(Box::new(event));
+        }
+    }
 }
 
 /// Statistics of a fault-free run.
@@ -228,7 +254,7 @@ fn pick(
     fleet: &Fleet,
     run: &Undisturbed,
 ) -> (Event, (HostId, u64)) {
-    let counts = &run.counts;
+    let counts = &run.counts[..layout.names().len()];
     let total: u64 = counts.iter().map(|(_, count)| count).sum();
     let mut at = rng.random_range(0..total.max(1));
     let mut place = (HostId(0), 1);
@@ -258,11 +284,11 @@ fn event(rng: &mut SmallRng, layout: &Layout, fleet: &Fleet, host: HostId, numbe
                 command: number,
             };
             // Partition only managers: other hosts exchange too little traffic to be affected.
-            let others: Vec<String> = (0..3)
+            let others: Vec<String> = (0..layout.names().len().min(3))
                 .filter(|other| *other != host.0)
                 .map(|other| layout.names()[other].to_owned())
                 .collect();
-            Event::Strike(Box::new(scenario::draw(rng, fleet, place, &others)))
+            strike(rng, layout.kind, fleet, &place, &others)
         }
     }
 }

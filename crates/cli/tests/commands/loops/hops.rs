@@ -16,6 +16,7 @@ use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::{Layout, Machine};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
+use crate::site::kind::Kind;
 use crate::site::{PASSWORD, Site, settle};
 
 const APPLY: [&str; 2] = ["apply", "--multi-hop"];
@@ -25,7 +26,7 @@ const RELEASES: [&str; 3] = ["3.7.25", "3.8.17", "3.9.7"];
 
 /// Runs the trial for every eleventh seed, because it takes several times as long as the others.
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let (rng, layout, _) = event::draw(seed);
+    let (rng, layout, _) = event::draw_for(seed, Kind::Mke);
     // Old channels have no packages for Ubuntu 26.04.
     match seed.is_multiple_of(11) && !layout.machines.contains(&Machine::Rust) {
         true => trial(&layout, FaultPlan::Drawn(rng)),

@@ -12,7 +12,9 @@ use serde_json::{Value, json};
 use crate::EPOCH;
 use crate::harness::run_unjudged;
 use crate::harness::trace::{self, block_on_simulated};
+use crate::loops::draft::convert;
 use crate::loops::trial::must_succeed;
+use crate::site::kind::Kind;
 use crate::site::settle;
 
 const STOP: &str = "systemctl stop docker.socket docker.service";
@@ -38,6 +40,15 @@ struct Run {
 /// Installs the first `count` hosts, fakes a run with the result `ending`, and returns the
 /// invariant violations.
 fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
+    judge_kind(Kind::Mke, count, ending, play)
+}
+
+fn judge_kind(
+    kind: Kind,
+    count: usize,
+    ending: Ending,
+    play: impl AsyncFnOnce(&Run),
+) -> Vec<String> {
     block_on_simulated(async {
         let hosts = HOSTS[..count]
             .iter()
@@ -58,13 +69,14 @@ fn judge(count: usize, ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<Stri
         if count > 5 {
             document["spec"]["msr"] = json!({"version": "2.9.28", "replicaIDs": "sequential"});
         }
+        convert(&mut document, kind);
         let config = document.to_string();
         let fleet = hosts::fleet(1, EPOCH);
         for ((name, _), number) in HOSTS[..count].iter().zip(1..) {
             let spec = fleet::build::HostSpec::new(name, [10, 0, 0, number].into());
             fleet.add_host(&spec).unwrap();
         }
-        fleet.add_archive();
+        kind.add_archive(&fleet);
         fleet.add_engine_repository(config::REPO_URL, "stable-25.0");
         fleet.add_registry("docker.io");
         let installed = trace::run(&fleet, config.clone(), &["apply"], None).await;
@@ -165,6 +177,24 @@ fn removing_data_is_a_violation_unless_the_step_declares_it() {
         "data: the config of a user is gone",
     ];
     assert_eq!(found, expected);
+}
+
+#[test]
+fn without_a_channel_no_plan_excuses_the_loss_of_an_engine_or_a_volume() {
+    let found = judge_kind(Kind::Packages, 1, Ending::Failed, async |run| {
+        let losses = json!([{"kind": "data", "what": "a volume"}, {"kind": "software", "what": "the engine"}]);
+        run.start(&with(step("m1"), "losses", losses));
+        run.exec("m1", "docker volume rm canary && rm /usr/bin/dockerd")
+            .await;
+    });
+
+    assert_eq!(
+        found,
+        [
+            "data: m1 has lost a user's volume",
+            "data: m1 has lost its engine"
+        ]
+    );
 }
 
 #[test]

@@ -14,6 +14,7 @@ use self::Change::{File, Json, OnWorker, With};
 use self::Response::{Named, Nothing, Refusal, Rehearsed, Warning};
 use self::adopted::Adopted::{self, Disclaims, Lacks, Sets, WarnsOf};
 use crate::loops::draft::{BALANCER, Draft};
+use crate::site::kind::Kind;
 
 /// `@@` in a value stands for this secret, which no output may contain.
 const PLANTED: &str = "planted-Zq7xW2vK9";
@@ -23,6 +24,8 @@ pub(crate) struct Row {
     keys: &'static str,
     value: Change,
     response: Response,
+    /// The cluster on which the contracts are tested.
+    kind: Kind,
     pub(crate) trials: Trials,
 }
 
@@ -110,6 +113,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("hostDefaults.msr", Json(r#"{"mcrConfig": {"labels": ["tier=registry"]}}"#), Rehearsed(Sets("tier=registry"))),
 
     row("mcr.channel", Json(r#""stable-26.1""#), Rehearsed(Sets("stable-26.1"))),
+    row("mcr.packages", Json(r#"["docker-ce", "docker-ce-cli"]"#), LATER).without_channel(),
     row("mcr.repoURL", Json(r#""https://packages.example.com""#), Warning(Lacks("repoURL"))),
     row("mcr.repoKeys", Json(r#"["DD911E995A64A202E85907D6BC14F10B6D085F96"]"#), LATER),
     row("mcr.license", Json(r#""@@""#), Rehearsed(Disclaims("Licenses", "license"))),
@@ -177,6 +181,7 @@ const fn row(keys: &'static str, value: Change, response: Response) -> Row {
         keys,
         value,
         response,
+        kind: Kind::Mke,
         trials,
     }
 }
@@ -184,6 +189,11 @@ const fn row(keys: &'static str, value: Change, response: Response) -> Row {
 impl Row {
     const fn refusable(mut self) -> Self {
         self.trials = Trials::Refusable;
+        self
+    }
+
+    const fn without_channel(mut self) -> Self {
+        self.kind = Kind::Debian13;
         self
     }
 

@@ -1,4 +1,4 @@
-//! The variants of the four-host site on which trials inject faults.
+//! The variants of the site of up to four hosts on which trials inject faults.
 
 use std::cell::OnceCell;
 
@@ -7,6 +7,7 @@ use fleet::{Checkpoint, HostId};
 
 use crate::harness::shared::{checkpoint, restore};
 use crate::loops::trial::must_succeed;
+use crate::site::kind::{Kind, Roles};
 use crate::site::{CHANNELS, Site, settle};
 use crate::{PASSWORD, empty_fleet};
 
@@ -18,9 +19,9 @@ pub(crate) const FIRST_RELEASE: &str = "3.8.8";
 /// The operating system of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Machine {
-    /// Ubuntu 22.04.
+    /// Ubuntu 22.04, or the Debian that the kind needs.
     Plain,
-    /// Ubuntu 22.04 with OpenRC instead of systemd.
+    /// The same, with OpenRC instead of systemd.
     OpenRc,
     /// Ubuntu 26.04, with uutils coreutils and sudo-rs.
     Rust,
@@ -41,6 +42,8 @@ pub(crate) const WITH_WINDOWS: [Machine; 4] = [
 pub(crate) struct Layout {
     /// The seed of the fleet, which selects only ids and delays.
     pub(crate) seed: u64,
+    pub(crate) kind: Kind,
+    pub(crate) roles: Roles,
     pub(crate) order: [usize; 4],
     pub(crate) machines: [Machine; 4],
     pub(crate) has_registry: bool,
@@ -51,6 +54,8 @@ pub(crate) struct Layout {
 impl Layout {
     pub(crate) const PLAIN: Self = Self {
         seed: 1,
+        kind: Kind::Mke,
+        roles: Roles::WithWorkers,
         order: [0, 1, 2, 3],
         machines: [Machine::Plain; 4],
         has_registry: false,
@@ -59,20 +64,26 @@ impl Layout {
     };
 
     /// Five out of eight seeds select a special setup: OpenRC, Ubuntu 26.04 on all hosts,
-    /// Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker.
-    pub(crate) fn of(seed: u64, order: [usize; 4]) -> Self {
+    /// Ubuntu 26.04 on some hosts, an MSR host, or a Windows worker. The last two need MKE.
+    pub(crate) fn of(seed: u64, kind: Kind, order: [usize; 4]) -> Self {
         let machines = match seed % 8 {
             2 => [Machine::Rust; 4],
             5 => [Machine::Rust, Machine::Plain, Machine::Plain, Machine::Rust],
-            6 => WITH_WINDOWS,
+            6 if kind.has_mke() => WITH_WINDOWS,
             7 => [Machine::OpenRc; 4],
             _ => [Machine::Plain; 4],
         };
         Self {
             seed,
+            kind,
+            roles: if kind.has_mke() {
+                Roles::WithWorkers
+            } else {
+                Roles::of(seed)
+            },
             order,
             machines,
-            has_registry: seed % 8 == 3,
+            has_registry: kind.has_mke() && seed % 8 == 3,
             uses_win_rm: seed % 16 == 14,
             has_bastion: seed % 4 == 1,
         }
@@ -86,13 +97,13 @@ impl Layout {
     }
 
     /// Returns the hosts of the cluster, in fleet order.
-    pub(crate) fn names(&self) -> [&'static str; 4] {
-        [
-            "m1",
-            "m2",
-            "m3",
-            if self.has_registry { "r1" } else { "w1" },
-        ]
+    pub(crate) fn names(&self) -> &'static [&'static str] {
+        match self.roles {
+            Roles::OneNode => &["m1"],
+            Roles::OnlyManagers => &["m1", "m2", "m3"],
+            Roles::WithWorkers if self.has_registry => &["m1", "m2", "m3", "r1"],
+            Roles::WithWorkers => &["m1", "m2", "m3", "w1"],
+        }
     }
 
     /// Returns the installed channel, and a newer one. Old channels have no packages for Ubuntu 26.04.
@@ -107,9 +118,10 @@ impl Layout {
     /// Returns the bare hosts.
     pub(crate) fn build(&self) -> Site {
         let (names, bastion) = (self.names(), self.has_bastion.then_some(BASTION));
-        let site = Site::describe(self.seed, &names, bastion.as_slice());
+        let mut site = Site::describe(self.seed, names, bastion.as_slice());
+        site.kind = self.kind;
         let site = site.provision(&self.channels(), |host, spec| {
-            match self.machines.get(host.0) {
+            match self.machines[..names.len()].get(host.0) {
                 None | Some(Machine::Plain) => {}
                 Some(Machine::OpenRc) => spec.init = Init::OpenRc,
                 Some(Machine::Rust) => "ubuntu-26.04".clone_into(&mut spec.profile),
@@ -117,17 +129,21 @@ impl Layout {
             }
         });
         let mut site = site.with_balancer();
-        site.order = self.order.map(|index| names[index]).into();
+        site.order = self
+            .order
+            .iter()
+            .filter_map(|index| names.get(*index).copied())
+            .collect();
         (site.has_names, site.bastion, site.uses_win_rm) = (false, bastion, self.uses_win_rm);
         (site.channel, site.mke) = (self.channels()[0], FIRST_RELEASE);
-        site.edits.extend([
-            (
-                "{role:",
-                "{hooks: {apply: {before: [hostname], after: [whoami]}}, role:",
-            ),
-            ("mcr: {", "mcr: {prune: true, "),
-            ("--san", "--force-minimums, --san"),
-        ]);
+        let hooks = "{hooks: {apply: {before: [hostname], after: [whoami]}}, role:";
+        site.edits.push(("{role:", hooks));
+        if self.kind.has_channel() {
+            site.edits.push(("mcr: {", "mcr: {prune: true, "));
+        }
+        if self.kind.has_mke() {
+            site.edits.push(("--san", "--force-minimums, --san"));
+        }
         if self.has_registry {
             site.msr = "2.9.28, replicaIDs: sequential";
         }
@@ -153,19 +169,18 @@ impl Layout {
     }
 }
 
-/// Adds an engine setting, a license and a cloud provider to the configuration, and optionally a proxy.
+/// Adds an engine setting to the configuration, a license and a cloud provider if its kind has them, and optionally a proxy.
 pub(crate) fn add_settings(site: &mut Site, has_proxy: bool) {
-    site.edits.extend([
-        ("role:", "mcrConfig: {debug: true}, role:"),
-        (
-            "mcr: {",
-            &*format!("mcr: {{license: {PASSWORD}-license, ").leak(),
-        ),
-        (
-            "mke: {",
-            &*format!("mke: {{cloud: {{provider: azure, configData: {PASSWORD}-cloud}}, ").leak(),
-        ),
-    ]);
+    site.edits
+        .push(("role:", "mcrConfig: {debug: true}, role:"));
+    if site.kind.has_channel() {
+        let license = format!("mcr: {{license: {PASSWORD}-license, ");
+        site.edits.push(("mcr: {", license.leak()));
+    }
+    if site.kind.has_mke() {
+        let cloud = format!("mke: {{cloud: {{provider: azure, configData: {PASSWORD}-cloud}}, ");
+        site.edits.push(("mke: {", cloud.leak()));
+    }
     site.edits.extend(has_proxy.then_some((
         "role:",
         "environment: {HTTP_PROXY: 'http://10.0.0.9:3128'}, role:",

@@ -7,6 +7,7 @@
 mod diagnosis;
 mod facts;
 mod repeating;
+mod swarm;
 
 use std::collections::BTreeMap;
 
@@ -20,10 +21,11 @@ use crate::harness::trace::{self, Signals, Trace, block_on_simulated};
 use crate::loops::careless::toy_command;
 use crate::loops::changes::fleet_of;
 use crate::loops::damage::{self, Damage, Harm};
-use crate::loops::draft::Machine;
+use crate::loops::draft::{Machine, convert};
 use crate::loops::in_parallel;
 use crate::loops::mutation::NEWER_CHANNEL;
 use crate::loops::trial::{check_run, must_succeed};
+use crate::site::kind::Kind;
 use crate::site::{PASSWORD, settle};
 
 const TOY: &str = "toy";
@@ -68,7 +70,7 @@ fn every_command_succeeds_or_refuses_in_every_state() {
         let cells = commands.iter().filter(applies);
         let cells = cells.map(|command| (command.as_str(), format!("{command} / {}", damage.name)));
         let cells = cells.filter(|(_, name)| selection.split(',').any(|text| name.contains(text)));
-        run_row(&damage, cells)
+        run_row(Kind::Mke, &damage, cells)
     });
 
     let cells: Vec<_> = rows.into_iter().flatten().collect();
@@ -102,13 +104,14 @@ fn commands() -> Vec<String> {
 
 /// Runs named cells. They share a cluster until a command starts a step.
 fn run_row<'a>(
+    kind: Kind,
     damage: &Damage,
     cells: impl Iterator<Item = (&'a str, String)>,
 ) -> Vec<(String, Result<(), String>)> {
     let (mut cells, mut results) = (cells.peekable(), Vec::new());
     while cells.peek().is_some() {
         block_on_simulated(async {
-            let scene = Scene::new(damage).await;
+            let scene = Scene::prepared(kind, damage, async |_| ()).await;
             for (command, name) in cells.by_ref() {
                 let result = scene.run_cell(command).await;
                 let is_untouched = result.as_ref().is_ok_and(|ran| !has_steps(ran));
@@ -126,7 +129,7 @@ fn has_steps(ran: &Trace) -> bool {
     ran.event_log.contains(r#""event":"step-started""#)
 }
 
-/// A damaged cluster, with a backup from before the damage.
+/// A damaged cluster, with a backup from before the damage if it has MKE.
 struct Scene<'a> {
     damage: &'a Damage,
     fleet: Fleet,
@@ -139,11 +142,11 @@ struct Scene<'a> {
 
 impl<'a> Scene<'a> {
     async fn new(damage: &'a Damage) -> Self {
-        Self::prepared(damage, async |_| ()).await
+        Self::prepared(Kind::Mke, damage, async |_| ()).await
     }
 
     /// `prepare` gets the cluster before the damage.
-    async fn prepared(damage: &'a Damage, prepare: impl AsyncFnOnce(&Fleet)) -> Self {
+    async fn prepared(kind: Kind, damage: &'a Damage, prepare: impl AsyncFnOnce(&Fleet)) -> Self {
         let machines = damage
             .hosts
             .split(' ')
@@ -158,17 +161,17 @@ impl<'a> Scene<'a> {
                 },
             });
         let machines: Vec<Machine> = machines.collect();
-        let document = document(&machines);
-        let (fleet, files) =
-            shared_with(damage.hosts, async || backed_up(&machines, &document).await);
+        let mut document = document(&machines);
+        convert(&mut document, kind);
+        let (fleet, files) = shared_with((kind, damage.hosts), async || {
+            backed_up(kind, &machines, &document).await
+        });
         let backups = tempfile::tempdir().unwrap();
         for (name, content) in &files {
             localfile::private::recreate_file(&backups.path().join(name), content).unwrap();
         }
-        let name = files
-            .keys()
-            .find(|name| name.ends_with(".tar.gpg"))
-            .unwrap();
+        let name = files.keys().find(|name| name.ends_with(".tar.gpg"));
+        let name = name.cloned().unwrap_or_default();
         prepare(&fleet).await;
         let mut scene = Self {
             judge: None,
@@ -332,10 +335,18 @@ impl<'a> Scene<'a> {
 }
 
 /// Installs a cluster, and returns it with the files of a backup.
-async fn backed_up(machines: &[Machine], document: &Value) -> (Fleet, BTreeMap<String, Vec<u8>>) {
-    let (fleet, backups) = (fleet_of(1, machines), tempfile::tempdir().unwrap());
+async fn backed_up(
+    kind: Kind,
+    machines: &[Machine],
+    document: &Value,
+) -> (Fleet, BTreeMap<String, Vec<u8>>) {
+    let (fleet, backups) = (fleet_of(1, kind, machines), tempfile::tempdir().unwrap());
     let directory = format!("--backup-dir={}", backups.path().display());
-    for words in [&["apply"][..], &["backup", "--swarm", "--yes", &directory]] {
+    let backup = ["backup", "--swarm", "--yes", &directory];
+    for words in [&["apply"][..]]
+        .into_iter()
+        .chain(kind.has_mke().then_some(&backup[..]))
+    {
         let ran = trace::run(&fleet, document.to_string(), words, None)
             .await
             .unwrap();

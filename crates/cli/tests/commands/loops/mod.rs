@@ -13,6 +13,8 @@
 //! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
 //! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
 //!
+//! Two out of seven seeds use `kind: swarm` (`site::kind`), with what applies to it.
+//!
 //! Set `SIMULATE_SEEDS=FROM..TO` to override the default seeds; `./dev simulate --seeds N` does
 //! this for you. A failed trial prints its seed and its random choices.
 

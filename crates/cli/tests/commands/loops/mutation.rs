@@ -56,12 +56,18 @@ const MUTATIONS: &[(u32, Mutation)] = &[
     }),
 ];
 
-/// Makes one random change, and returns its description.
+/// Makes one random change that suits the kind of the cluster, and returns its description.
 pub(crate) fn mutate(draft: &mut Draft) -> String {
-    let (_, mutation) = MUTATIONS
-        .choose_weighted(&mut draft.rng, |one| one.0)
-        .unwrap();
-    mutation(draft)
+    loop {
+        let mut changed = draft.clone();
+        let chosen = MUTATIONS.choose_weighted(&mut changed.rng, |one| one.0);
+        let description = chosen.unwrap().1(&mut changed);
+        if changed.suits_kind() {
+            *draft = changed;
+            return description;
+        }
+        draft.rng = changed.rng;
+    }
 }
 
 fn change(draft: &mut Draft, key: &str) -> String {

@@ -11,6 +11,7 @@ use crate::harness::trace::{Signals, Trace, block_on_simulated};
 use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::{Installed, Layout};
 use crate::loops::trial::{TRIES, await_interrupted_backup, check_run, must_succeed};
+use crate::site::kind::{Kind, Roles};
 use crate::site::{Site, settle};
 
 const PLANT: &str = "echo a | docker config create kept - && echo b | docker secret create kept -";
@@ -55,8 +56,19 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     if !seed.is_multiple_of(3) {
         return Ok(());
     }
-    let (mut rng, layout, _) = event::draw(seed);
-    let command = *COMMANDS.choose(&mut rng).unwrap();
+    // Swarms are only recovered here, and one node has no survivor.
+    let kind = if Roles::of(seed) == Roles::OneNode {
+        Kind::Mke
+    } else {
+        Kind::of(seed)
+    };
+    let (mut rng, layout, _) = event::draw_for(seed, kind);
+    let commands = if kind.has_mke() {
+        &COMMANDS[..]
+    } else {
+        &[Command::Recover]
+    };
+    let command = *commands.choose(&mut rng).unwrap();
     let survivor = rng.random_range(0..3);
     trial(&layout, command, HostId(survivor), FaultPlan::Drawn(rng))
 }
@@ -107,10 +119,13 @@ impl Trial {
         let id = cluster.fleet.world(|world| world.swarm(0).id.clone());
         let swarm = (command == Command::RestoreSwarm).then_some("--swarm");
         let words = Vec::from_iter(["backup", "--yes", &directory].into_iter().chain(swarm));
-        let backup = cluster.run(&words, None).await?;
-        must_succeed(&backup)?;
+        let mut backup = Trace::default();
+        if layout.kind.has_mke() {
+            backup = cluster.run(&words, None).await?;
+            must_succeed(&backup)?;
+        }
         let mut lines = backup.printed.lines();
-        let file = lines.find(|line| line.starts_with('/')).unwrap();
+        let file = lines.find(|line| line.starts_with('/')).unwrap_or_default();
         let is_lost = |id: &HostId| command == Command::Recover && *id != survivor;
         let lost: Vec<HostId> = (0..3).map(HostId).filter(is_lost).collect();
         let address = |id: &HostId| cluster.address(layout.names()[id.0]);

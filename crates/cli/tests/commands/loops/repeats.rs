@@ -14,6 +14,7 @@ use crate::loops::trial::{TRIES, check_run, must_succeed};
 use crate::site::fragile::{
     BREAKING_COMMAND, BREAKING_SETTINGS, CURING_COMMAND, Failure, Fragile, Shape, is_broken,
 };
+use crate::site::kind::Kind;
 use crate::site::{Site, settle};
 
 const HOSTS: [&str; 5] = ["m1", "w1", "w2", "w3", "w4"];
@@ -83,7 +84,17 @@ enum Action {
 }
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
-    Trial::draw(&mut SmallRng::seed_from_u64(seed)).run()
+    let mut trial = Trial::draw(&mut SmallRng::seed_from_u64(seed));
+    let kind = Kind::of(seed);
+    if !kind.has_mke() {
+        trial.workload.shape = match trial.workload.shape {
+            Shape::Deployment => Shape::Replicated,
+            Shape::StatefulSet => Shape::OnePerNode,
+            Shape::DaemonSet => Shape::Global,
+            shape => shape,
+        };
+    }
+    trial.run_on(kind)
 }
 
 impl Trial {
@@ -126,17 +137,21 @@ impl Trial {
     }
 
     fn run(&self) -> Result<(), String> {
+        self.run_on(Kind::Mke)
+    }
+
+    fn run_on(&self, kind: Kind) -> Result<(), String> {
         let mut runs = Vec::new();
-        block_on_simulated(self.play(&mut runs)).map_err(|why| {
+        block_on_simulated(self.play(kind, &mut runs)).map_err(|why| {
             let earlier = runs
                 .iter()
                 .map(|ran| format!("--- an earlier run\n{}", ran.printed));
-            format!("{self:?}\n{why}\n{}", String::from_iter(earlier))
+            format!("{kind:?}: {self:?}\n{why}\n{}", String::from_iter(earlier))
         })
     }
 
-    async fn play(&self, runs: &mut Vec<Trace>) -> Result<(), String> {
-        let mut site = Site::in_use(&HOSTS[..=self.workers], &[]).await;
+    async fn play(&self, kind: Kind, runs: &mut Vec<Trace>) -> Result<(), String> {
+        let mut site = Site::in_use_as(kind, &HOSTS[..=self.workers], &[]).await;
         let update = format!(
             "update: {{drainTimeout: 1m, {}}}\n  cluster:",
             self.rollout.1

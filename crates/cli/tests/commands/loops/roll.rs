@@ -50,7 +50,7 @@ async fn roll(cluster: &Site, signals: Signals, must_end: bool) -> Result<Trace,
     let fleet = &cluster.fleet;
     let boot_id = |index| fleet.host(HostId(index), |host| host.boot_id.clone());
     let before: Vec<String> = (0..cluster.hosts.len()).map(boot_id).collect();
-    let has_windows = fleet.host(HostId(3), |host| host.windows.is_some());
+    let has_windows = fleet.world(|world| world.hosts.iter().any(|host| host.windows.is_some()));
     let command: &[&str] = if has_windows { &[] } else { &COMMAND };
     let ran = cluster.run(&[&ROLL, command].concat(), signals).await?;
     check_run(fleet, &ran)?;

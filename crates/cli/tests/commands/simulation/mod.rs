@@ -3,4 +3,5 @@
 mod local_state;
 mod pasted_scenarios;
 mod saved_facts;
+mod swarm;
 mod undo_faults;

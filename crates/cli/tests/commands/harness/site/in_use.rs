@@ -6,6 +6,7 @@ use fleet::daemon::mke::kubernetes::{Crashes, Kind, Place, Workload};
 use fleet::{Fleet, HostId};
 use rehearsal::judge::SERVES;
 
+use super::kind;
 use super::{Site, settle};
 
 /// How long the slow workloads take to become ready. The script below has the same value.
@@ -34,7 +35,16 @@ on worker looping --restart-delay 10s busybox sh -c 'sleep 4; exit 1'
 impl Site {
     /// Like [`Site::installed`], with files, hooks, labels and workloads.
     pub(crate) async fn in_use(names: &[&'static str], spare: &[&'static str]) -> Self {
-        let site = Self::installed_with(names, spare, &[("cluster:", SITE_KEYS)]).await;
+        Self::in_use_as(kind::Kind::Mke, names, spare).await
+    }
+
+    /// Like [`Site::in_use`], for any kind.
+    pub(crate) async fn in_use_as(
+        kind: kind::Kind,
+        names: &[&'static str],
+        spare: &[&'static str],
+    ) -> Self {
+        let site = Self::installed_as(kind, names, spare, &[("cluster:", SITE_KEYS)]).await;
         start_workloads(&site.fleet, site.id("m1")).await;
         site
     }
@@ -46,7 +56,19 @@ pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
     fleet.kubernetes(manager, |kubernetes| {
         pods().into_iter().for_each(|one| kubernetes.run(one))
     });
-    assert_eq!(fleet.run_script(manager, SERVICES).await, 0);
+    let (has_mke, has_workers) = fleet.world(|world| {
+        let swarm = world.swarm(world.engine(manager).membership.as_ref().unwrap().swarm);
+        let has_workers = swarm.nodes.values().any(|node| !node.is_manager);
+        (swarm.find_service("ucp-agent").is_ok(), has_workers)
+    });
+    let lines = SERVICES
+        .lines()
+        .filter(|line| has_mke || !line.contains(" ucp-"));
+    let mut script = Vec::from_iter(lines).join("\n");
+    if !has_mke && !has_workers {
+        script = script.replace("on worker", "on manager");
+    }
+    assert_eq!(fleet.run_script(manager, &script).await, 0);
     settle().await;
 }
 

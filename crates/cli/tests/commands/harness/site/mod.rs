@@ -3,6 +3,7 @@
 pub(crate) mod fragile;
 pub(crate) mod hosts;
 pub(crate) mod in_use;
+pub(crate) mod kind;
 pub(crate) mod pair;
 pub(crate) mod stack;
 
@@ -15,6 +16,7 @@ use fleet::fault::{Fault, Trigger};
 use fleet::{Fleet, HostId};
 
 use self::hosts::{fleet_with_seed, reinstall, sent};
+use self::kind::{Kind, PACKAGES};
 use super::ran::{Given, Ran, run_words};
 use super::shared::shared;
 use super::trace::{self, Signals, Trace};
@@ -44,6 +46,8 @@ pub(crate) struct Site {
     /// The hosts in the configuration, each with its extra keys.
     pub(crate) hosts: BTreeMap<&'static str, &'static str>,
     pub(crate) name: &'static str,
+    /// Set it before [`Site::provision`].
+    pub(crate) kind: Kind,
     pub(crate) channel: &'static str,
     pub(crate) mke: &'static str,
     pub(crate) msr: &'static str,
@@ -65,12 +69,23 @@ impl Site {
         spare: &[&'static str],
         edits: &[(&'static str, &'static str)],
     ) -> Self {
+        Self::installed_as(Kind::Mke, names, spare, edits).await
+    }
+
+    /// Like [`Site::installed_with`], for any kind.
+    pub(crate) async fn installed_as(
+        kind: Kind,
+        names: &[&'static str],
+        spare: &[&'static str],
+        edits: &[(&'static str, &'static str)],
+    ) -> Self {
         let edited = |site| Self {
+            kind,
             edits: edits.to_vec(),
             ..site
         };
-        let fleet = shared((names, spare, edits), async || {
-            let site = edited(Self::bare(names, spare));
+        let fleet = shared((kind, names, spare, edits), async || {
+            let site = edited(Self::describe(1, names, spare)).provision(&CHANNELS, |_, _| ());
             site.expect("apply", 0).await;
             settle().await;
             site.fleet
@@ -105,10 +120,11 @@ impl Site {
         adjust: impl Fn(HostId, &mut HostSpec),
     ) -> Self {
         for (index, spec) in self.specs.iter_mut().enumerate() {
+            self.kind.adjust(spec);
             adjust(HostId(index), spec);
             self.fleet.add_host(spec).unwrap();
         }
-        self.fleet.add_archive();
+        self.kind.add_archive(&self.fleet);
         for channel in channels {
             self.fleet.add_engine_repository(config::REPO_URL, channel);
         }
@@ -127,6 +143,7 @@ impl Site {
             uses_win_rm: false,
             hosts: names.iter().map(|name| (*name, "")).collect(),
             name: "toy",
+            kind: Kind::Mke,
             channel: CHANNELS[0],
             mke: "3.8.8",
             msr: "2.9.27",
@@ -137,6 +154,9 @@ impl Site {
 
     /// Puts a load balancer in front of the managers.
     pub(crate) fn with_balancer(mut self) -> Self {
+        if !self.kind.has_mke() {
+            return self;
+        }
         let managers = self.specs.iter().filter(|spec| spec.name.starts_with('m'));
         self.fleet.balance(
             "mke.example.com",
@@ -187,14 +207,24 @@ impl Site {
             cluster,
             ..
         } = self;
+        let mcr = match self.kind {
+            Kind::Mke | Kind::Channel => format!("channel: {channel}"),
+            Kind::Packages => format!("packages: [{}]", PACKAGES.join(", ")),
+            Kind::Debian12 | Kind::Debian13 => String::new(),
+        };
+        let mke = self.kind.has_mke().then(|| {
+            format!("mke: {{version: {mke}, adminUsername: admin, adminPassword: {PASSWORD}, installFlags: [--san=10.77.1.1]}}")
+        });
+        let mke = mke.unwrap_or_default();
+        let kind = self.kind.name();
         let text = format!(
             "apiVersion: launchpad.mirantis.com/mke/v1.6
-kind: mke
+kind: {kind}
 metadata: {{name: {name}}}
 spec:
   hosts: [{}]
-  mcr: {{channel: {channel}}}
-  mke: {{version: {mke}, adminUsername: admin, adminPassword: {PASSWORD}, installFlags: [--san=10.77.1.1]}}
+  mcr: {{{mcr}}}
+  {mke}
   cluster: {{{cluster}}}
   {msr}
 ",

@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::harness::trace::Signals;
 use crate::harness::trace::Trace;
 use crate::loops::trial::{check_run, must_succeed};
+use crate::site::kind::Kind;
 use crate::site::{CHANNELS, Site, place, settle};
 
 /// The host names. The second half replaces lost hosts of the first.
@@ -33,9 +34,11 @@ pub(crate) struct Operator {
 
 impl Operator {
     /// Starts with bare hosts.
-    pub(crate) fn new(seed: u64, has_msr: bool) -> Self {
+    pub(crate) fn new(seed: u64, kind: Kind, has_msr: bool) -> Self {
         let (listed, spare) = NAMES.split_at(4 + usize::from(has_msr));
-        let mut site = Site::describe(seed, listed, spare)
+        let mut site = Site::describe(seed, listed, spare);
+        site.kind = kind;
+        let mut site = site
             .provision(&CHANNELS, |host, spec| {
                 spec.aliases
                     .push(format!("public-{}.example.com", host.0 + 1));
@@ -94,8 +97,14 @@ impl Operator {
     }
 
     /// Returns what distinguishes this MKE and MSR from new ones: the salted hash of the password, and
-    /// the generated certificate.
+    /// the generated certificate. Without MKE, it is the id of the swarm.
     pub(crate) async fn data(&self) -> Result<String, String> {
+        if !self.site.kind.has_mke() {
+            let inspect = "docker info --format '{{.Swarm.Cluster.ID}}' >/root/state";
+            self.on(self.manager(), inspect).await?;
+            let read = |host: &mut fleet::host::Host| host.files.text("/root/state").unwrap();
+            return Ok(self.site.fleet.host(self.manager(), read));
+        }
         let inspect = "docker config inspect ucp-cluster-state >/root/state";
         self.on(self.manager(), inspect).await?;
         let text = self

@@ -28,6 +28,7 @@ use crate::harness::trace::block_on_simulated;
 use crate::loops::changes::fleet_of;
 use crate::loops::draft::Draft;
 use crate::loops::in_parallel;
+use crate::site::kind::Kind;
 use crate::site::{PASSWORD, assert_has, settle};
 use crate::{Given, Ran, run, run_words, shared};
 
@@ -188,7 +189,7 @@ struct Output {
 
 impl Operator {
     fn after(row: &Row) -> Self {
-        let (fleet, mut draft) = cluster();
+        let (fleet, mut draft) = cluster(row.kind);
         row.change(&mut draft);
         draft.document = draft.with_node_ids(&fleet);
         let home = tempfile::tempdir().unwrap();
@@ -397,9 +398,10 @@ fn identity(step: &Value) -> [&str; 3] {
 
 /// Returns a manager, two workers and a replica of MSR, with files, hooks and labels. Because
 /// of MSR, every run needs the login to MKE.
-fn cluster() -> (Fleet, Draft) {
+fn cluster(kind: Kind) -> (Fleet, Draft) {
     let mut draft = Draft::with(
         SmallRng::seed_from_u64(1),
+        kind,
         [("manager", 1), ("worker", 2), ("msr", 1)],
     );
     for host in draft.hosts() {
@@ -407,10 +409,10 @@ fn cluster() -> (Fleet, Draft) {
         host["hooks"] = json!({"apply": {"after": ["true"]}, "maintenance": {"before": ["true"], "after": ["true"]}});
         host["labels"] = json!({"rack": "r7"});
     }
-    let fleet = shared((), async || {
+    let fleet = shared(kind, async || {
         let mut with_spare = draft.clone();
         with_spare.add("worker");
-        let fleet = fleet_of(1, &with_spare.machines);
+        let fleet = fleet_of(1, kind, &with_spare.machines);
         let ran = Box::pin(run(&fleet, &draft.document.to_string(), "apply")).await;
         assert_eq!(ran.status, 0, "{}", ran.stderr);
         settle().await;

@@ -48,7 +48,7 @@ impl config::World for Machine {
 fn each_key_keeps_its_meaning_among_random_others() {
     for (seed, row) in (0..).zip(ROWS) {
         let roles = [("manager", 1), ("worker", 4), ("msr", 1)];
-        let mut draft = Draft::with(SmallRng::seed_from_u64(seed), roles);
+        let mut draft = Draft::with(SmallRng::seed_from_u64(seed), row.kind, roles);
         let text = AWKWARD[seed as usize % AWKWARD.len()];
         let defaults = json!({
             "mcrConfig": {"log-opts": {"tag": text}},
@@ -58,7 +58,7 @@ fn each_key_keeps_its_meaning_among_random_others() {
         draft.set("hostDefaults.all", defaults);
         for _ in 0..2 {
             let other = ROWS.choose(&mut draft.rng).unwrap();
-            if other.keys != row.keys {
+            if other.keys != row.keys && other.kind == row.kind {
                 other.change(&mut draft);
             }
         }

@@ -12,6 +12,7 @@ use super::{Scene, has_steps};
 use crate::harness::trace::block_on_simulated;
 use crate::loops::damage::{self, Damage};
 use crate::loops::in_parallel;
+use crate::site::kind::Kind;
 use crate::site::{assert_has, settle};
 
 const SIGINT: i32 = 2;
@@ -94,7 +95,7 @@ fn compare(damage: &Damage, command: &str, fault: Option<&str>) -> Result<(), St
 /// Returns a damaged cluster with services, whose runs are judged together.
 async fn in_use(damage: &Damage) -> Scene<'_> {
     let deploy = async |fleet: &Fleet| assert_eq!(fleet.run_script(HostId(0), SERVICES).await, 0);
-    let mut scene = Scene::prepared(damage, deploy).await;
+    let mut scene = Scene::prepared(Kind::Mke, damage, deploy).await;
     scene.judge = Some(Judge::new(&scene.fleet));
     scene
 }
