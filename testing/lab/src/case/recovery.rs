@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 use super::interrupted::wait_for;
 use super::{TestContext, converged};
 use crate::lab::services::MKE_VERSIONS;
-use crate::lab::{Flavour, Host, Name};
-use crate::progress::seconds;
+use crate::lab::{Config, Flavour, Host, Name};
 
 /// Creates a config, a secret, and a service that uses both. The registry of the lab has only images of MKE.
 const PLANT: &str = "set -e
@@ -24,7 +23,7 @@ const IDS: &str = "docker info --format '{{.Swarm.Cluster.ID}}'
 const RUNS: &str =
     "sleep 1; docker service ls --format '{{.Name}} {{.Replicas}}' | grep -qx 'canary 1/1'";
 
-/// Prints the settings of the swarm that [`save_config`] changes.
+/// Prints the settings of the swarm that [`configure`] changes.
 const SETTINGS: &str = "docker info --format '{{with .Swarm.Cluster}}{{.DefaultAddrPool}} {{.SubnetSize}} \
     {{.DataPathPort}} {{.Spec.CAConfig.NodeCertExpiry}}{{end}}'";
 
@@ -32,8 +31,8 @@ const SETTINGS: &str = "docker info --format '{{with .Swarm.Cluster}}{{.DefaultA
 const NODE_STATE: &str = "/var/lib/docker/swarm/docker-state.json";
 
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
-    let config = save_config(test)?;
-    launchpad(test, &["apply", "-c", &config]).await?;
+    let config = configure(test)?;
+    test.expect(&config, &["apply"], 0).await?;
     converged::check(test, MKE_VERSIONS[0]).await?;
     let survivor = test.lab.host("m1")?.clone();
     survivor.sh(PLANT).await?;
@@ -49,13 +48,14 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     }
     let lost = lost.join(",");
     wait_for(&survivor, "! docker node ls").await?;
-    launchpad(test, &["recover", "--lost", &lost, "--yes", "-c", &config]).await?;
+    test.expect(&config, &["recover", "--lost", &lost, "--yes"], 0)
+        .await?;
     let states = survivor.sh("docker node ls --format '{{.Status}}'").await?;
     let what = "the states of the survivor and the worker";
     test.check_equal(what, states.stdout.trim(), "Ready\nReady");
     add_hosts(test, &["m4", "m5"]).await?;
-    let config = save_config(test)?;
-    launchpad(test, &["apply", "-c", &config]).await?;
+    let config = configure(test)?;
+    test.expect(&config, &["apply"], 0).await?;
     test.moment("after-recover").await?;
     check(test, &planted, "after recover").await?;
 
@@ -66,7 +66,9 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         let edit = format!(r#"s/0.0.0.0:/{ip}:/; s/"DataPathAddr":""/"DataPathAddr":"{ip}"/"#);
         host.sh(&format!("sed -i '{edit}' {NODE_STATE}")).await?;
     }
-    let backup = launchpad(test, &["backup", "--swarm", "--yes", "-c", &config]).await?;
+    let backup = test
+        .expect(&config, &["backup", "--swarm", "--yes"], 0)
+        .await?;
     let backup = backup.lines().find(|line| line.starts_with('/'));
     let backup = backup.context("`backup` has printed no path")?;
     for host in Vec::from_iter(test.lab.managers().into_iter().cloned()) {
@@ -75,14 +77,14 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     test.lab.forget_host_keys()?;
     // Any of the followers may have been backed up.
     add_hosts(test, &["m1", "m4", "m5"]).await?;
-    let config = save_config(test)?;
-    let restore = ["restore", backup, "--swarm", "--yes", "-c", &config];
-    launchpad(test, &restore).await?;
+    let config = configure(test)?;
+    let restore = ["restore", backup, "--swarm", "--yes"];
+    test.expect(&config, &restore, 0).await?;
     check(test, &planted, "after restore").await
 }
 
-/// Saves a configuration in which the swarm and the node of `m1` have non-default settings.
-fn save_config(test: &TestContext) -> Result<String> {
+/// Returns a configuration in which the swarm and the node of `m1` have non-default settings.
+fn configure(test: &TestContext) -> Result<Config> {
     let ip = test.lab.host("m1")?.ip;
     let flags = json!([
         "--default-addr-pool=10.200.0.0/16",
@@ -93,15 +95,7 @@ fn save_config(test: &TestContext) -> Result<String> {
         format!("--listen-addr={ip}:2377"),
     ]);
     let config = test.lab.config();
-    test.save(&config.with("/spec/mcr/swarmInstallFlags", flags))
-}
-
-/// Runs a command that must succeed, and returns its output.
-async fn launchpad(test: &TestContext, words: &[&str]) -> Result<String> {
-    let run = test.launchpad()?.run(words).await?;
-    let run = run.expect(0).with_context(|| words[0].to_owned())?;
-    test.say(format!("{} took {}", words[0], seconds(run.took)));
-    Ok(run.text())
+    Ok(config.with("/spec/mcr/swarmInstallFlags", flags))
 }
 
 async fn add_hosts(test: &mut TestContext, names: &[&str]) -> Result<()> {

@@ -8,14 +8,13 @@ use serde_json::json;
 
 use super::{TestContext, again, converged};
 use crate::lab::services::MKE_VERSIONS;
-use crate::progress::seconds;
 
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let config = test.lab.config().with("/spec/mcr/prune", json!(true));
-    let path = test.save(&config)?;
-    launchpad(test, "a fresh apply", &["apply", "-c", &path]).await?;
+    test.expect(&config, &["apply"], 0).await?;
     test.moment("after-apply").await?;
     converged::check(test, MKE_VERSIONS[0]).await?;
+    let path = test.save(&config)?;
     again::check(test, &path).await?;
 
     let mut changed = config.clone();
@@ -23,9 +22,8 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         let settings = json!({ "log-opts": { "max-size": "10m" } });
         changed = changed.with_host(host, "mcrConfig", settings);
     }
-    let path = test.save(&changed)?;
     let before = engine_starts(test).await?;
-    launchpad(test, "a change of every engine", &["apply", "-c", &path]).await?;
+    test.expect(&changed, &["apply"], 0).await?;
     test.moment("after-change").await?;
     for (name, starts) in engine_starts(test).await? {
         let restarts = starts - before[&name];
@@ -33,7 +31,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     }
     converged::check(test, MKE_VERSIONS[0]).await?;
 
-    launchpad(test, "a reset", &["reset", "--force", "-c", &path]).await?;
+    test.expect(&changed, &["reset", "--force"], 0).await?;
     for host in test.lab.hosts.clone() {
         let left = "ls -d /var/lib/docker /var/lib/containerd /etc/docker 2>/dev/null || true";
         let left = host.sh(left).await?.stdout;
@@ -42,13 +40,6 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         });
     }
     converged::check_clean(test, "after a reset").await
-}
-
-async fn launchpad(test: &TestContext, what: &str, args: &[&str]) -> Result<()> {
-    let ran = test.launchpad()?.run(args).await?.expect(0)?;
-    let (took, hosts) = (seconds(ran.took), test.lab.hosts.len());
-    test.say(format!("{what} took {took} on {hosts} hosts"));
-    Ok(())
 }
 
 async fn engine_starts(test: &TestContext) -> Result<BTreeMap<String, usize>> {
