@@ -18,6 +18,7 @@ mod frozen;
 mod images;
 mod install;
 mod interrupted;
+mod isolation;
 mod logins;
 mod mixed;
 mod msr;
@@ -471,6 +472,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(qualify::run(test)),
+    },
+    Case {
+        name: "hard/isolation",
+        about: "hosts and their containers reach nothing outside the lab's network, and fail at once",
+        hosts: &["m1"],
+        flavour: Flavour::Engine,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(isolation::run(test)),
     },
     Case {
         name: "hard/msr",

@@ -4,6 +4,7 @@ pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod host;
 pub(crate) mod inventory;
+pub(crate) mod isolation;
 pub(crate) mod launchpad;
 pub(crate) mod logs;
 pub(crate) mod services;
@@ -314,9 +315,9 @@ pub(crate) async fn down() -> Result<()> {
     for network in list(&["network", "ls", "-q"]).run().await?.stdout.lines() {
         remove_network(network).await?;
     }
-    services::unblock_metadata().await?;
     let left = list(&["ps", "-aq"]).run().await?;
     if left.text().is_empty() {
+        isolation::remove_rules().await;
         return Ok(());
     }
     let said: Vec<String> = removed

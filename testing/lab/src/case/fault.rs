@@ -5,8 +5,10 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use futures_util::future::BoxFuture;
 
+use super::isolation::OUTSIDE;
 use super::secrets::ADMIN_PASSWORD;
 use crate::lab::Lab;
+use crate::lab::isolation::{CHAIN, iptables};
 
 /// A fault, and the point in a test case at which it is injected.
 pub(crate) struct Fault {
@@ -568,6 +570,19 @@ END
                 "m1",
                 "docker stop $(docker ps -q -f label=com.mirantis.launchpad.backup)",
             ))
+        },
+    },
+    Fault {
+        name: "traffic-leaves-the-lab",
+        case: "hard/isolation",
+        moment: "before-sending",
+        about: "the packet filter accepts traffic to the network of the test case's server",
+        sign: "from a container of m1 to 10.78.0.2:443 was not refused",
+        plant: |_| {
+            Box::pin(async {
+                let rule = format!("-I {CHAIN} -d {OUTSIDE} -j ACCEPT");
+                iptables("filter", &rule).run().await.map(drop)
+            })
         },
     },
 ];

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, bail};
 
 use super::PREFIX;
 use super::inventory::{self, Inventory};
+use super::services::NAME_SERVER;
 use crate::command::{Cmd, Finished};
 use crate::recipe::host::USER;
 
@@ -129,6 +130,8 @@ impl Host {
                 &format!("{PREFIX}.host={name}"),
             ])
             .args(["--network", PREFIX, "--ip", &self.ip.to_string()])
+            // By default, the engine would forward queries to the resolver of this machine.
+            .args(["--dns", &NAME_SERVER.to_string()])
             // Grant the capabilities that systemd and a nested engine need, but protect the clock, limits and modules.
             .args([
                 "--cap-add",

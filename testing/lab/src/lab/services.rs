@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use hyper::StatusCode;
 
-use super::{PREFIX, SUBNET};
+use super::{PREFIX, SUBNET, isolation};
 use crate::command::Cmd;
-use crate::machine::tools::is_root;
 use crate::paths::write_mode;
 use crate::recipe::Images;
 use crate::recipe::rpms::Engines;
@@ -25,6 +24,9 @@ const PRIVATE: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 4);
 
 /// The address of a package mirror whose name does not resolve.
 pub(crate) const MIRROR: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 5);
+
+/// The address of the name server, which knows no names. The engine resolves those of the services itself.
+pub(crate) const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 53);
 
 /// The user name for the private registry.
 pub(crate) const PRIVATE_USER: &str = "puller";
@@ -69,7 +71,7 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
         ])
         .run()
         .await?;
-    block_metadata().await?;
+    isolation::add_rules().await?;
     let tls = mount(&images.keys.tls(), "/tls");
     let repositories = repositories(images, Engines::Real);
     let data = format!("{PREFIX}-registry:/data");
@@ -93,7 +95,10 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
     let registry = service("registry", REGISTRY, &names)
         .args(["-v", &data, "-v", &tls, &images.services])
         .args(["docker-registry", "serve", REGISTRY_CONFIG]);
-    tokio::try_join!(repositories.run(), registry.run())?;
+    let name_server = service("names", NAME_SERVER, &[])
+        .args([&images.services, "dnsmasq", "--keep-in-foreground"])
+        .args(["--no-resolv", "--no-hosts", "--address=/#/"]);
+    tokio::try_join!(repositories.run(), registry.run(), name_server.run())?;
     fill(images).await?;
     renew_private(images, dir).await?;
     wait_repository(REPOSITORIES).await
@@ -267,7 +272,8 @@ async fn check_private(ca: &Path, password: &str) -> Result<()> {
     Ok(())
 }
 
-async fn wait_repository(address: Ipv4Addr) -> Result<()> {
+/// Waits until a web server accepts connections.
+pub(crate) async fn wait_repository(address: Ipv4Addr) -> Result<()> {
     let started = Instant::now();
     let address = SocketAddr::from((address, 443));
     while let Err(error) = tokio::net::TcpStream::connect(address).await {
@@ -277,36 +283,4 @@ async fn wait_repository(address: Ipv4Addr) -> Result<()> {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(())
-}
-
-/// Blocks the hosts' access to the metadata service, in case this machine runs in a cloud.
-async fn block_metadata() -> Result<()> {
-    if is_root() {
-        metadata_rule("-I").run().await?;
-    }
-    Ok(())
-}
-
-/// Removes every copy of the rule that blocks the metadata service.
-pub(crate) async fn unblock_metadata() -> Result<()> {
-    if is_root() {
-        while metadata_rule("-C").succeeds().await {
-            metadata_rule("-D").run().await?;
-        }
-    }
-    Ok(())
-}
-
-fn metadata_rule(action: &str) -> Cmd {
-    Cmd::new("iptables")
-        .args([
-            "--wait",
-            action,
-            "DOCKER-USER",
-            "-s",
-            SUBNET,
-            "-d",
-            "169.254.169.254",
-        ])
-        .args(["-p", "tcp", "-j", "REJECT", "--reject-with", "tcp-reset"])
 }

@@ -1,4 +1,4 @@
-//! The image of the lab's services: a web server and a container registry.
+//! The image of the lab's services: a web server, a container registry and a name server.
 
 use anyhow::Result;
 
@@ -11,7 +11,7 @@ const NGINX: &str = include_str!("../../files/nginx.conf");
 const REGISTRY: &str = include_str!("../../files/registry.yml");
 const REGISTRY_PRIVATE: &str = include_str!("../../files/registry-private.yml");
 
-const PACKAGES: &[&str] = &["docker-registry", "nginx-light"];
+const PACKAGES: &[&str] = &["dnsmasq-base", "docker-registry", "nginx-light"];
 
 /// The path of the public registry's configuration in the image.
 pub(crate) const REGISTRY_CONFIG: &str = "/etc/registry.yml";

@@ -61,7 +61,6 @@ async fn change(
     what: &str,
 ) -> Result<()> {
     let manager = test.lab.host("m1")?.clone();
-    // By address, because the engine sends a name that it cannot resolve to public servers.
     let connect = format!("wget -q -O- http://{}:8098/", test.lab.host(worker)?.ip);
     // Each drain leaves the replicas unevenly spread, so each command gets new ones.
     let deploy = format!(
