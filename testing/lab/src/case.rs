@@ -34,6 +34,7 @@ mod runner;
 mod secrets;
 mod shortage;
 mod speed;
+mod swarm;
 mod thirty;
 mod turns;
 mod upgrade;
@@ -49,6 +50,7 @@ use crate::lab::launchpad::{DEADLINE, Launchpad, Running};
 use crate::lab::services::MKE_VERSIONS;
 use crate::lab::{Config, Flavour, Lab, Name};
 use crate::progress::seconds;
+use crate::recipe::Systems;
 
 pub(crate) use fault::Fault;
 pub(crate) use runner::{caught, run_all, run_faults};
@@ -69,7 +71,7 @@ pub(crate) struct Case {
 
 impl Case {
     /// Returns whether the test case belongs to `./dev check full`.
-    pub(crate) fn is_hard(&self) -> bool {
+    fn is_hard(&self) -> bool {
         self.name.starts_with(HARD)
     }
 }
@@ -122,6 +124,63 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(secrets::run(test)),
+    },
+    Case {
+        name: "swarm",
+        about: "`kind: swarm` turns bare Debian 12 into a swarm whose services talk over an overlay network",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::run(test)),
+    },
+    Case {
+        name: "hard/swarm-debian-13",
+        about: "the same on Debian 13; `reset` keeps the engine, its settings and its data",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Debian13,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::run_and_reset(test)),
+    },
+    Case {
+        name: "hard/swarm-adopt",
+        about: "`live-restore` is refused; a hand-made swarm is adopted without a restart, and reset",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::adopt::run(test)),
+    },
+    Case {
+        name: "hard/swarm-packages",
+        about: "one node with an engine from `packages`, with apt and with dnf, and from a channel",
+        // The test case starts the Rocky Linux and Ubuntu hosts itself.
+        hosts: &["m1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::packages::run(test)),
+    },
+    Case {
+        name: "hard/swarm-localhost",
+        about: "launchpad runs on a bare host, and turns it into a swarm of one node",
+        hosts: &["m1"],
+        // A binary that was built on this machine may need a recent libc.
+        flavour: Flavour::Debian13,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::localhost::run(test)),
+    },
+    Case {
+        name: "hard/swarm-recovery",
+        about: "a swarm backup is restored on bare managers with a newer engine; `recover` after two lost managers",
+        // The test case starts with Debian 12 hosts, and replaces the managers.
+        hosts: &[],
+        flavour: Flavour::Debian13,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::recovery::run(test)),
     },
     Case {
         name: "hard/roll",
@@ -388,6 +447,15 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(speed::four(test)),
+    },
+    Case {
+        name: "bench/ansible",
+        about: "how long `kind: swarm` takes on 4 hosts, beside Ansible with `community.docker`",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(speed::ansible::run(test)),
     },
     Case {
         name: "hard/upgrade",
@@ -715,6 +783,13 @@ pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
     Ok(found)
 }
 
+/// Returns the systems that `cases` need. Hard ones may add hosts with rpm.
+pub(crate) fn systems(cases: &[&Case]) -> Systems {
+    let mut systems = Flavour::systems(cases.iter().map(|case| case.flavour));
+    systems.has_rpm |= cases.iter().any(|case| case.is_hard());
+    systems
+}
+
 fn by_name(name: &str) -> Result<&'static Case> {
     let found = CASES.iter().find(|case| case.name == name);
     found.with_context(|| {
@@ -785,6 +860,17 @@ mod tests {
         let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
         assert_eq!(names(&[]).len() + names(&["hard"]).len(), checks.count());
         assert_eq!(names(&["again", "hard/frozen"]), ["again", "hard/frozen"]);
+    }
+
+    #[test]
+    fn ci_builds_only_one_base_and_no_hosts_with_rpm() {
+        let systems = systems(&select(&[]).unwrap());
+
+        assert!(!systems.has_rpm);
+        assert_eq!(
+            systems.debian,
+            [crate::recipe::debian::Release::Bookworm].into()
+        );
     }
 
     #[test]

@@ -125,13 +125,10 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
             launchpad,
         } => {
             let cases = case::select(&cases)?;
-            let systems = match cases.iter().any(|case| case.is_hard()) {
-                true => Systems::All,
-                false => Systems::Ubuntu,
-            };
+            let systems = case::systems(&cases);
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, systems, progress, keep).await?;
+                let (lab, _dir) = fresh(&paths, &systems, progress, keep).await?;
                 case::run_all(lab, &cases, &launchpad).await
             };
             let after = if keep { After::Keep } else { After::Remove };
@@ -140,9 +137,11 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
         }
         Command::Faults { faults, launchpad } => {
             let faults = case::select_faults(&faults)?;
+            let cases: Vec<String> = faults.iter().map(|fault| fault.case.to_owned()).collect();
+            let systems = case::systems(&case::select(&cases)?);
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, Systems::All, progress, false).await?;
+                let (lab, _dir) = fresh(&paths, &systems, progress, false).await?;
                 case::run_faults(lab, &faults, &launchpad).await
             };
             let outcomes = until_signal(&paths, progress, work, After::Remove).await?;
@@ -155,10 +154,11 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
             launchpad,
         } => {
             let writes = RefreshMode::from_flags(refresh, all);
+            let systems = Flavour::systems([Flavour::Rocky, Flavour::Sles]);
             let selection = Selection::read(&paths.root, &recordings)?;
             let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
             let work = async {
-                let (lab, _dir) = fresh(&paths, Systems::All, progress, false).await?;
+                let (lab, _dir) = fresh(&paths, &systems, progress, false).await?;
                 recordings::run(lab, &selection, writes, &launchpad).await
             };
             let report = until_signal(&paths, progress, work, After::Remove).await?;
@@ -168,16 +168,23 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
         Command::Status => status().await,
         Command::Config => {
             let dir = standing(&paths);
-            let images = images(&paths, Systems::Ubuntu, Progress::new()).await?;
+            let images = images(&paths, &Systems::default(), Progress::new()).await?;
             let lab = Lab::attach(progress, &paths, images, &dir).await?;
-            if lab.hosts.is_empty() {
+            let Some(host) = lab.hosts.first() else {
                 bail!("no hosts run: start some with `lab up`");
-            }
-            print!("{}", lab.config().to_yaml());
+            };
+            // MCR does not support Debian.
+            let system = host.sh(". /etc/os-release && echo $ID").await?;
+            let config = if system.text() == "debian" {
+                lab.swarm_config()
+            } else {
+                lab.config()
+            };
+            print!("{}", config.to_yaml());
             Ok(ExitCode::SUCCESS)
         }
         Command::Images => {
-            images(&paths, Systems::Ubuntu, progress).await?;
+            images(&paths, &case::systems(&case::select(&[])?), progress).await?;
             progress.say("the images are ready");
             Ok(ExitCode::SUCCESS)
         }
@@ -207,18 +214,14 @@ fn lock() -> Result<File> {
     Ok(file)
 }
 
-async fn images(paths: &Paths, systems: Systems, progress: Progress) -> Result<recipe::Images> {
+async fn images(paths: &Paths, systems: &Systems, progress: Progress) -> Result<recipe::Images> {
     tools::ensure(progress).await?;
     engine::ensure(paths, progress).await?;
     recipe::ensure(paths, systems, progress).await
 }
 
 async fn up(paths: &Paths, progress: Progress, hosts: &[Name], image: Flavour) -> Result<()> {
-    let systems = match image {
-        Flavour::Bare | Flavour::Engine => Systems::Ubuntu,
-        Flavour::Rocky | Flavour::Sles => Systems::All,
-    };
-    let images = images(paths, systems, progress).await?;
+    let images = images(paths, &Flavour::systems([image]), progress).await?;
     let dir = standing(paths);
     remove(&dir)?;
     private_directory(&dir)?;
@@ -234,7 +237,7 @@ async fn up(paths: &Paths, progress: Progress, hosts: &[Name], image: Flavour) -
 /// Starts a lab for test cases, with its keys in a directory that is removed with it.
 async fn fresh(
     paths: &Paths,
-    systems: Systems,
+    systems: &Systems,
     progress: Progress,
     keep: bool,
 ) -> Result<(Lab, Option<tempfile::TempDir>)> {

@@ -25,7 +25,8 @@ pub(crate) use host::{Host, Name};
 use crate::command::Cmd;
 use crate::paths::Paths;
 use crate::progress::{Progress, seconds};
-use crate::recipe::Images;
+use crate::recipe::debian::Release;
+use crate::recipe::{Images, Systems};
 
 /// The name prefix and label of the lab's containers, networks and volumes.
 pub(crate) const PREFIX: &str = "launchpad-lab";
@@ -47,6 +48,29 @@ pub(crate) enum Flavour {
     Rocky,
     /// A fresh installation of SLES.
     Sles,
+    /// A minimal installation of Debian 12.
+    #[value(name = "debian-12")]
+    Debian12,
+    /// A minimal installation of Debian 13.
+    #[value(name = "debian-13")]
+    Debian13,
+}
+
+impl Flavour {
+    /// Returns the systems that must be built for hosts of these flavours.
+    pub(crate) fn systems(flavours: impl IntoIterator<Item = Self>) -> Systems {
+        let mut systems = Systems::default();
+        for flavour in flavours {
+            match flavour {
+                Self::Bare | Self::Engine => {}
+                Self::Rocky | Self::Sles => systems.has_rpm = true,
+                Self::Debian12 => systems.debian.extend([Release::Bookworm]),
+                // Debian 12 costs little, and lets test cases upgrade from it.
+                Self::Debian13 => systems.debian.extend([Release::Bookworm, Release::Trixie]),
+            }
+        }
+        systems
+    }
 }
 
 /// A lab with its services running.
@@ -141,11 +165,19 @@ impl Lab {
         let started = Instant::now();
         let rpm = self.images.rpm.as_ref();
         let rpm = rpm.context("only hard test cases can have hosts with rpm");
+        let debian = |release| {
+            let built = self.images.debian.get(&release);
+            built.context(
+                "only test cases with this release of Debian, or a newer one, can add such hosts",
+            )
+        };
         let image = match flavour {
             Flavour::Bare => &self.images.bare,
             Flavour::Engine => &self.images.engine,
             Flavour::Rocky => &rpm?.rocky,
             Flavour::Sles => &rpm?.sles,
+            Flavour::Debian12 => &debian(Release::Bookworm)?.image,
+            Flavour::Debian13 => &debian(Release::Trixie)?.image,
         };
         let key = self.public_key()?;
         let hosts: Vec<Host> = names
@@ -230,6 +262,11 @@ impl Lab {
     /// Returns the configuration of a cluster of all hosts.
     pub(crate) fn config(&self) -> Config {
         self.signed(Config::of(&self.hosts, &self.key()))
+    }
+
+    /// Returns the minimal configuration of a swarm of all hosts, without MKE.
+    pub(crate) fn swarm_config(&self) -> Config {
+        Config::swarm(&self.hosts, &self.key())
     }
 
     /// Adds the signing key of the lab's packages to `config`.

@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod base;
+pub(crate) mod debian;
 pub(crate) mod fake_mke;
 pub(crate) mod host;
 pub(crate) mod images;

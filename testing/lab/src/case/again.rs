@@ -17,6 +17,11 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
 /// Applies `config` to a cluster that already matches it, and checks that nothing changes.
 pub(super) async fn check(test: &mut TestContext, config: &str) -> Result<()> {
+    count_commands(test, config).await.map(drop)
+}
+
+/// Like [`check`], and returns the number of commands that `apply` has sent to each host.
+pub(super) async fn count_commands(test: &mut TestContext, config: &str) -> Result<Vec<usize>> {
     let hosts = test.lab.hosts.clone();
     if let Some(manager) = hosts.first() {
         cluster::wait_named(manager).await?;
@@ -63,5 +68,5 @@ pub(super) async fn check(test: &mut TestContext, config: &str) -> Result<()> {
     });
     let plan = test.launchpad()?.run(&["plan", "-c", config]).await?;
     test.check_equal("the exit status of a plan with nothing to do", plan.code, 0);
-    Ok(())
+    Ok(commands)
 }

@@ -9,7 +9,7 @@ use super::TestContext;
 use super::interrupted::wait_for;
 use crate::https::TrustedCa;
 use crate::lab::Host;
-use crate::lab::cluster::{self, SANS};
+use crate::lab::cluster::{self, Node, SANS};
 
 /// The label of every node that Launchpad manages.
 const MANAGED: &str = "com.mirantis.launchpad.managed";
@@ -66,7 +66,8 @@ pub(crate) async fn check_hosts(
     version: &str,
 ) -> Result<TrustedCa> {
     let managers: Vec<&Host> = hosts.iter().filter(|host| host.name.is_manager()).collect();
-    check_nodes(test, hosts, domain, managers[0]).await?;
+    let nodes = check_members(test, hosts, domain, managers[0]).await?;
+    check_sans(test, hosts, &nodes);
     let ca = cluster::ca(managers[0], version).await?;
     // Connecting by IP address also verifies that each certificate covers it and is signed by the cluster's CA.
     cluster::wait_healthy(&managers, &ca, HEALTHY).await?;
@@ -76,12 +77,13 @@ pub(crate) async fn check_hosts(
     Ok(ca)
 }
 
-async fn check_nodes(
+/// Checks that exactly `hosts` are ready nodes, with their roles and launchpad's label. Returns the nodes.
+pub(super) async fn check_members(
     test: &mut TestContext,
     hosts: &[Host],
     domain: &str,
     leader: &Host,
-) -> Result<()> {
+) -> Result<Vec<Node>> {
     let started = Instant::now();
     let nodes = loop {
         let nodes = cluster::nodes(leader).await?;
@@ -113,18 +115,25 @@ async fn check_nodes(
         .collect();
     wanted.sort();
     test.check_equal("the nodes of the swarm", found, wanted);
-    let addresses: BTreeSet<String> = hosts
-        .iter()
-        .filter(|host| host.name.is_manager())
-        .map(|host| host.ip.to_string())
-        .collect();
-    for node in nodes {
+    for node in &nodes {
         let managed = node.labels.get(MANAGED).map(String::as_str);
         test.check_equal(
             &format!("label {MANAGED} of {}", node.hostname),
             managed,
             Some("true"),
         );
+    }
+    Ok(nodes)
+}
+
+/// Checks that the label of each manager has the addresses of all managers.
+fn check_sans(test: &mut TestContext, hosts: &[Host], nodes: &[Node]) {
+    let addresses: BTreeSet<String> = hosts
+        .iter()
+        .filter(|host| host.name.is_manager())
+        .map(|host| host.ip.to_string())
+        .collect();
+    for node in nodes {
         // MKE adds the host name to the SANs.
         let mut sans = node.labels.get(SANS).map(|sans| names(sans));
         if let Some(sans) = &mut sans {
@@ -137,7 +146,6 @@ async fn check_nodes(
         let wanted = (node.role == "manager").then(|| addresses.clone());
         test.check_equal(&format!("label {SANS} of {}", node.hostname), sans, wanted);
     }
-    Ok(())
 }
 
 fn names(list: &str) -> BTreeSet<String> {

@@ -585,6 +585,60 @@ END
             })
         },
     },
+    Fault {
+        name: "overlay-cut",
+        case: "swarm",
+        moment: "after-apply",
+        about: "a firewall drops the overlay traffic to one node",
+        sign: "that m1 reaches over the overlay network",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "w1",
+                "iptables -I INPUT -p udp --dport 4789 -j DROP",
+            ))
+        },
+    },
+    Fault {
+        name: "reset-removes-a-volume",
+        case: "hard/swarm-debian-13",
+        moment: "after-reset",
+        about: "a reset removes a named volume",
+        sign: "the engine and the data of w1",
+        plant: |lab| Box::pin(on(lab, "w1", "docker volume rm precious")),
+    },
+    Fault {
+        name: "adoption-restarts",
+        case: "hard/swarm-adopt",
+        moment: "after-adoption",
+        about: "adopting a swarm restarts a standalone container",
+        sign: "the engine and the containers of w1",
+        plant: |lab| Box::pin(on(lab, "w1", "docker restart -t 0 standalone")),
+    },
+    Fault {
+        name: "packages-not-enabled",
+        case: "hard/swarm-packages",
+        moment: "after-apply",
+        about: "the engine from `packages` does not start with its host",
+        sign: "the engine of m1",
+        plant: |lab| Box::pin(on(lab, "m1", "systemctl disable docker.service")),
+    },
+    Fault {
+        name: "localhost-drained",
+        case: "hard/swarm-localhost",
+        moment: "after-apply",
+        about: "the only node stays drained",
+        sign: "the nodes of the swarm",
+        plant: |lab| Box::pin(on(lab, "m1", "docker node update --availability drain m1")),
+    },
+    Fault {
+        name: "restored-volume-empty",
+        case: "hard/swarm-recovery",
+        moment: "after-restore",
+        about: "a restore deletes the data that was put into a volume before",
+        sign: "after-the-restore, the answer of the service",
+        plant: |lab| Box::pin(on(lab, "m1", "rm /var/lib/docker/volumes/data/_data/file")),
+    },
 ];
 
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {

@@ -1,6 +1,8 @@
 //! Measures the figures in `contributing/benchmarks.md` on real hosts, optionally also for the binary in
 //! `OTHER_LAUNCHPAD`. There are no thresholds, because machines differ.
 
+pub(super) mod ansible;
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 

@@ -36,6 +36,21 @@ impl Config {
         let sans = managers.map(|host| format!("--san={}", host.ip));
         // The lab's engines are older than MKE's minimum version.
         let flags: Vec<String> = sans.chain(["--force-minimums".to_owned()]).collect();
+        let mcr = json!({ "channel": OLD_CHANNEL, "repoURL": "https://repos.mirantis.com" });
+        let mke = json!({
+            "version": MKE_VERSIONS[0],
+            "adminUsername": ADMIN,
+            "adminPassword": ADMIN_PASSWORD,
+            "installFlags": flags,
+        });
+        Self::swarm(hosts, key)
+            .with("/kind", json!("mke"))
+            .with("/spec/mcr", mcr)
+            .with("/spec/mke", mke)
+    }
+
+    /// Returns the minimal configuration of `kind: swarm` for `hosts`.
+    pub(crate) fn swarm(hosts: &[Host], key: &Path) -> Self {
         let hosts: Vec<Value> = hosts
             .iter()
             .map(|host| {
@@ -51,18 +66,9 @@ impl Config {
             .collect();
         Self(json!({
             "apiVersion": "launchpad.mirantis.com/mke/v1.6",
-            "kind": "mke",
+            "kind": "swarm",
             "metadata": { "name": NAME },
-            "spec": {
-                "hosts": hosts,
-                "mcr": { "channel": OLD_CHANNEL, "repoURL": "https://repos.mirantis.com" },
-                "mke": {
-                    "version": MKE_VERSIONS[0],
-                    "adminUsername": ADMIN,
-                    "adminPassword": ADMIN_PASSWORD,
-                    "installFlags": flags,
-                },
-            },
+            "spec": { "hosts": hosts },
         }))
     }
 

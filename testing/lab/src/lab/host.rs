@@ -271,7 +271,9 @@ impl Host {
     /// Counts the SSH sessions and logins since the host's boot.
     pub(crate) async fn ssh_count(&self) -> Result<SshCount> {
         let log = self
-            .exec(["journalctl", "-o", "cat", "--no-pager", "_COMM=sshd"])
+            .exec(["journalctl", "-o", "cat", "--no-pager"])
+            // Since OpenSSH 9.8, a separate program serves each connection.
+            .args(["_COMM=sshd", "_COMM=sshd-session"])
             .run()
             .await?;
         Ok(count(&log.stdout))

@@ -140,6 +140,10 @@ fn repositories(images: &Images, engines: Engines) -> Cmd {
             run = run.args(["-v", &mount(&dir, &format!("/www/{vendor}"))]);
         }
     }
+    for (release, debian) in &images.debian {
+        let inside = format!("/srv/debian/dists/{}", release.codename());
+        run = run.args(["-v", &mount(&debian.dist, &inside)]);
+    }
     run.args([images.services.as_str(), "nginx"])
 }
 

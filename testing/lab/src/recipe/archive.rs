@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use super::base::Base;
+use super::base::{Base, RootFs};
 use super::keys::Keys;
-use super::repository::{pool, publish};
+use super::repository::{Suite, UBUNTU, publish};
 use crate::cache::{Cache, Recipe};
 use crate::paths::Paths;
 use crate::progress::Progress;
 
 /// Packages that are not preinstalled on hosts.
-const ABSENT: &[&str] = &[
+pub(super) const ABSENT: &[&str] = &[
     "apt-utils",
     "fish",
     "jq",
@@ -26,7 +26,7 @@ const ABSENT: &[&str] = &[
 ];
 
 /// Preinstalled packages and engine libraries, which a real archive also offers.
-const PRESENT: &[&str] = &[
+pub(super) const PRESENT: &[&str] = &[
     "ca-certificates",
     "curl",
     "gnupg",
@@ -86,7 +86,18 @@ async fn make(part: &Path, paths: &Paths, keys: &Keys, base: &Base) -> Result<()
         .args(PRESENT)
         .run()
         .await?;
-    let to = part.join(pool("main"));
+    publish_downloads(&root, part, UBUNTU, keys).await?;
+    root.discard()
+}
+
+/// Moves the packages that apt has downloaded in `root` into a signed repository in `dir`.
+pub(super) async fn publish_downloads(
+    root: &RootFs,
+    dir: &Path,
+    suite: Suite,
+    keys: &Keys,
+) -> Result<()> {
+    let to = dir.join(suite.pool("main"));
     std::fs::create_dir_all(&to).with_context(|| format!("cannot create `{}`", to.display()))?;
     let from = root.path("var/cache/apt/archives");
     for entry in std::fs::read_dir(&from).context("cannot read apt's archives")? {
@@ -100,7 +111,6 @@ async fn make(part: &Path, paths: &Paths, keys: &Keys, base: &Base) -> Result<()
         }
     }
     let signer = keys.signer().await?;
-    publish(part, &["main"], &signer).await?;
-    signer.close().await?;
-    root.discard()
+    publish(dir, suite, &["main"], &signer).await?;
+    signer.close().await
 }

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use super::debian::Release;
 use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
 use crate::machine::mirror;
 use crate::machine::tools::is_root;
 use crate::paths::{Paths, write};
 use crate::progress::Progress;
-
-/// The Debian release of every root file system. Its systemd supports cgroup v1 and v2.
-const SUITE: &str = "bookworm";
 
 /// The packages preinstalled on hosts, in addition to the essential ones.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,curl,ca-certificates,\
@@ -32,9 +30,15 @@ pub(crate) struct Base {
 }
 
 /// Builds the base unless it is cached.
-pub(crate) async fn ensure(cache: &Cache, paths: &Paths, progress: Progress) -> Result<Base> {
+pub(crate) async fn ensure(
+    cache: &Cache,
+    paths: &Paths,
+    release: Release,
+    progress: Progress,
+) -> Result<Base> {
+    let suite = release.codename();
     let id = Recipe::new("base")
-        .with(SUITE)
+        .with(suite)
         .with(PACKAGES)
         .with("1")
         .id();
@@ -45,8 +49,8 @@ pub(crate) async fn ensure(cache: &Cache, paths: &Paths, progress: Progress) -> 
                 bail!("the images of the lab can be built only by root: run this with sudo once");
             }
             let part = cache.start(&id)?;
-            make(&part, paths).await?;
-            progress.say("the base root file system is ready");
+            make(&part, paths, suite).await?;
+            progress.say(format!("the base root file system of {suite} is ready"));
             cache.finish(&id, &part)?
         }
     };
@@ -56,15 +60,15 @@ pub(crate) async fn ensure(cache: &Cache, paths: &Paths, progress: Progress) -> 
     })
 }
 
-async fn make(archive: &Path, paths: &Paths) -> Result<()> {
-    let root = paths.work().join("base");
+async fn make(archive: &Path, paths: &Paths, suite: &str) -> Result<()> {
+    let root = paths.work().join(format!("base-{suite}"));
     remove(&root)?;
-    let log = paths.logs().join("debootstrap.log");
+    let log = paths.logs().join(format!("debootstrap-{suite}.log"));
     let debootstrap = Cmd::new("debootstrap")
         .args(["--arch=amd64", "--variant=minbase"])
         .arg(format!("--include={PACKAGES}"))
         .arg("--keyring=/usr/share/keyrings/debian-archive-keyring.gpg")
-        .arg(SUITE)
+        .arg(suite)
         .arg(&root)
         .arg(mirror::find()?)
         .within(Duration::from_secs(900));

@@ -99,8 +99,9 @@ pub(crate) async fn make(
     progress: Progress,
 ) -> Result<()> {
     let root = base.unpack(paths, "host").await?;
-    trust_archive(&root, keys).await?;
-    configure_host(&root, keys, OS_RELEASE).await?;
+    trust_archive(&root, keys, ARCHIVE, SUITE).await?;
+    disguise(&root, OS_RELEASE)?;
+    configure_host(&root, keys).await?;
     root.import(&images.bare.image(), CHANGES).await?;
     progress.say("the image of bare hosts is ready");
     install_engine(&root, &packages.of_channel(OLD_CHANNEL)).await?;
@@ -109,8 +110,14 @@ pub(crate) async fn make(
     root.discard()
 }
 
-/// Turns a root file system into a bootable host that identifies itself with `os_release`.
-pub(super) async fn configure_host(root: &RootFs, keys: &Keys, os_release: &str) -> Result<()> {
+/// Makes a root file system identify itself as another distribution.
+pub(super) fn disguise(root: &RootFs, os_release: &str) -> Result<()> {
+    // `/etc/os-release` is a link to this file, as in the distribution.
+    write(&root.path("usr/lib/os-release"), os_release)
+}
+
+/// Turns a root file system into a bootable host.
+pub(super) async fn configure_host(root: &RootFs, keys: &Keys) -> Result<()> {
     write_mode(&root.path("usr/local/sbin/lab-init"), INIT, 0o755)?;
     write(
         &root.path("etc/systemd/system/lab-hostkeys.service"),
@@ -118,8 +125,6 @@ pub(super) async fn configure_host(root: &RootFs, keys: &Keys, os_release: &str)
     )?;
     write(&root.path("etc/ssh/sshd_config.d/lab.conf"), SSHD)?;
     write(&root.path("etc/systemd/journald.conf.d/lab.conf"), JOURNALD)?;
-    // `/etc/os-release` is a link to this file, as in the distribution.
-    write(&root.path("usr/lib/os-release"), os_release)?;
     forget_identity(root)?;
     trust(root, keys).await?;
     add_user(root).await?;
@@ -168,18 +173,26 @@ async fn trust(root: &RootFs, keys: &Keys) -> Result<()> {
         &root.path("usr/local/share/ca-certificates/launchpad-lab.crt"),
         ca,
     )?;
-    root.chroot("update-ca-certificates").run().await?;
+    // On a host without the package `ca-certificates`, installing it adds the CA.
+    if root.path("usr/sbin/update-ca-certificates").exists() {
+        root.chroot("update-ca-certificates").run().await?;
+    }
     Ok(())
 }
 
 /// Configures the lab's archive and its signing key as the apt source.
-async fn trust_archive(root: &RootFs, keys: &Keys) -> Result<()> {
+pub(super) async fn trust_archive(
+    root: &RootFs,
+    keys: &Keys,
+    url: &str,
+    suite: &str,
+) -> Result<()> {
     let signer = keys.signer().await?;
     signer
         .export(&root.path("etc/apt/trusted.gpg.d/launchpad-lab.gpg"))
         .await?;
     signer.close().await?;
-    let source = format!("deb {ARCHIVE} {SUITE} main\n");
+    let source = format!("deb {url} {suite} main\n");
     write(&root.path("etc/apt/sources.list"), source)
 }
 

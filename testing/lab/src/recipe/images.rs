@@ -1,11 +1,13 @@
 //! Builds all artefacts that a lab needs, in dependency order, and independent ones in parallel.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::Result;
 
 use super::archive::{self, Archive};
 use super::base;
+use super::debian::{self, Debian, Release};
 use super::fake_mke;
 use super::host;
 use super::keys::{self, Keys};
@@ -28,8 +30,9 @@ pub(crate) struct Images {
     pub(crate) bare: String,
     /// The image of a host with the engine of the older channel.
     pub(crate) engine: String,
-    /// `None` for [`Systems::Ubuntu`].
+    /// `None` unless [`Systems`] asks for them.
     pub(crate) rpm: Option<RpmImages>,
+    pub(crate) debian: BTreeMap<Release, Debian>,
     pub(crate) services: String,
     /// The files of the fake MKE, with their paths in its images.
     pub(crate) ucp: Vec<(PathBuf, String)>,
@@ -45,19 +48,20 @@ pub(crate) struct RpmImages {
     pub(crate) sles: String,
 }
 
-/// The systems to build images for. Those with rpm take a third of the time, and CI does not use them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Systems {
-    Ubuntu,
-    All,
+/// The systems to build images for, in addition to Ubuntu. Each takes minutes, so a lab builds only what it uses.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Systems {
+    pub(crate) has_rpm: bool,
+    pub(crate) debian: BTreeSet<Release>,
 }
 
 /// Builds the artefacts that are not cached.
-pub(crate) async fn ensure(paths: &Paths, systems: Systems, progress: Progress) -> Result<Images> {
+pub(crate) async fn ensure(paths: &Paths, systems: &Systems, progress: Progress) -> Result<Images> {
     let cache = Cache::new(paths.cache());
     let keys = keys::ensure(&cache).await?;
     let (base, packages, ucp) = tokio::try_join!(
-        base::ensure(&cache, paths, progress),
+        // The systemd of this release supports cgroup v1 and v2.
+        base::ensure(&cache, paths, Release::Bookworm, progress),
         packages::ensure(&cache, paths, &keys, progress),
         fake_mke::files(paths),
     )?;
@@ -76,7 +80,7 @@ pub(crate) async fn ensure(paths: &Paths, systems: Systems, progress: Progress) 
         services::make(&services, paths, &base, progress).await
     };
     let make_rpm_hosts = async {
-        if systems == Systems::Ubuntu {
+        if !systems.has_rpm {
             return Ok(None);
         }
         let rpms = rpms::ensure(&cache, paths, &keys, &base, &packages, progress).await?;
@@ -96,17 +100,27 @@ pub(crate) async fn ensure(paths: &Paths, systems: Systems, progress: Progress) 
             sles,
         }))
     };
-    let (archive, (), (), rpm) = tokio::try_join!(
+    let make_debian = async {
+        let mut built = BTreeMap::new();
+        for &release in &systems.debian {
+            let debian = debian::ensure(&cache, paths, &keys, release, progress).await?;
+            built.insert(release, debian);
+        }
+        anyhow::Ok(built)
+    };
+    let (archive, (), (), rpm, debian) = tokio::try_join!(
         archive::ensure(&cache, paths, &keys, &base, progress),
         make_hosts,
         make_services,
-        make_rpm_hosts
+        make_rpm_hosts,
+        make_debian
     )?;
     Ok(Images {
         keys,
         packages,
         archive,
         rpm,
+        debian,
         bare: hosts.bare.image(),
         engine: hosts.engine.image(),
         services: services.image(),
@@ -114,7 +128,7 @@ pub(crate) async fn ensure(paths: &Paths, systems: Systems, progress: Progress) 
     })
 }
 
-async fn is_there(id: &Id) -> bool {
+pub(super) async fn is_there(id: &Id) -> bool {
     Cmd::new("docker")
         .args(["image", "inspect", &id.image()])
         .succeeds()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 
 use super::keys::Keys;
-use super::repository::{SUITE, pool, publish};
+use super::repository::{SUITE, UBUNTU, publish};
 use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
 use crate::machine::mirror;
@@ -85,7 +85,7 @@ impl Packages {
 
     /// Returns the directory with the packages of `channel`.
     pub(crate) fn of_channel(&self, channel: &str) -> PathBuf {
-        self.repository().join(pool(channel))
+        self.repository().join(UBUNTU.pool(channel))
     }
 
     /// Returns the static busybox.
@@ -187,7 +187,7 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
     )?;
     let signer = keys.signer().await?;
     let channels: Vec<&str> = ENGINES.iter().map(|engine| engine.channel).collect();
-    publish(&packages.repository(), &channels, &signer).await?;
+    publish(&packages.repository(), UBUNTU, &channels, &signer).await?;
     signer.close().await?;
     let public = std::fs::read(keys.repository_public()).context("cannot read the signing key")?;
     write(&packages.repository().join("gpg"), public)?;
@@ -243,7 +243,7 @@ async fn download(root: &Path, suite: &str, packages: &[&str]) -> Result<PathBuf
 }
 
 /// Finds a package in a directory.
-pub(super) fn one_deb(dir: &Path, package: &str) -> Result<PathBuf> {
+pub(crate) fn one_deb(dir: &Path, package: &str) -> Result<PathBuf> {
     let prefix = format!("{package}_");
     let entries = std::fs::read_dir(dir)
         .with_context(|| format!("cannot read `{}`", dir.display()))?
@@ -285,7 +285,7 @@ impl Versions {
     }
 }
 
-pub(super) async fn version_of(deb: &Path) -> Result<String> {
+pub(crate) async fn version_of(deb: &Path) -> Result<String> {
     let field = Cmd::new("dpkg-deb")
         .arg("-f")
         .arg(deb)
@@ -296,7 +296,7 @@ pub(super) async fn version_of(deb: &Path) -> Result<String> {
 }
 
 /// Strips the epoch and the distribution's suffixes from a package version.
-pub(super) fn upstream_version(version: &str) -> &str {
+pub(crate) fn upstream_version(version: &str) -> &str {
     let version = version.split_once(':').map_or(version, |(_, rest)| rest);
     version.split(['+', '~', '-']).next().unwrap_or(version)
 }

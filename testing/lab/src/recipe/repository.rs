@@ -9,21 +9,46 @@ use super::keys::Signer;
 use crate::command::Cmd;
 use crate::paths::write;
 
-/// The suite of the lab's apt repositories: the Ubuntu release that the hosts report.
+/// The release that Ubuntu hosts report.
 pub(crate) const SUITE: &str = "jammy";
 
-/// Returns the package directory of `component`, relative to the repository root.
-pub(crate) fn pool(component: &str) -> String {
-    format!("dists/{SUITE}/pool/{component}/amd64")
+/// The suite that Ubuntu hosts use.
+pub(crate) const UBUNTU: Suite = Suite {
+    name: SUITE,
+    origin: "Mirantis",
+};
+
+/// A suite of an apt repository.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Suite {
+    pub(crate) name: &'static str,
+    pub(crate) origin: &'static str,
 }
 
-/// Indexes the components of a repository and signs the index.
-pub(crate) async fn publish(root: &Path, components: &[&str], signer: &Signer) -> Result<()> {
-    let dist = root.join("dists").join(SUITE);
+impl Suite {
+    /// Returns the directory with all files of the suite, relative to the repository root.
+    pub(crate) fn dist(self) -> String {
+        format!("dists/{}", self.name)
+    }
+
+    /// Returns the package directory of `component`, relative to the repository root.
+    pub(crate) fn pool(self, component: &str) -> String {
+        format!("{}/pool/{component}/amd64", self.dist())
+    }
+}
+
+/// Indexes the components of a suite and signs the index.
+pub(crate) async fn publish(
+    root: &Path,
+    suite: Suite,
+    components: &[&str],
+    signer: &Signer,
+) -> Result<()> {
+    let dist = root.join(suite.dist());
     for component in components {
         let index = ftparchive(root)
             .arg("packages")
-            .arg(pool(component))
+            .arg(suite.pool(component))
             .run()
             .await?
             .stdout;
@@ -35,18 +60,18 @@ pub(crate) async fn publish(root: &Path, components: &[&str], signer: &Signer) -
     let text = ftparchive(root)
         .args([
             "-o",
-            &release("Origin", "Mirantis"),
+            &release("Origin", suite.origin),
             "-o",
-            &release("Suite", SUITE),
+            &release("Suite", suite.name),
         ])
         .args([
             "-o",
-            &release("Codename", SUITE),
+            &release("Codename", suite.name),
             "-o",
             &release("Architectures", "amd64"),
         ])
         .args(["-o", &release("Components", &components.join(" "))])
-        .args(["release", &format!("dists/{SUITE}")])
+        .args(["release", &suite.dist()])
         .run()
         .await?
         .stdout;

@@ -116,7 +116,8 @@ impl System {
         let mark = self.distribution.mark;
         let root = base.unpack(paths, mark).await?;
         root.install(self.tools).await?;
-        host::configure_host(&root, keys, self.os_release).await?;
+        host::disguise(&root, self.os_release)?;
+        host::configure_host(&root, keys).await?;
         for (path, text) in COMMON.iter().chain(self.files) {
             write(&root.path(path), text)?;
         }

@@ -11,7 +11,7 @@ use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
 use crate::paths::{Paths, write};
 use crate::recipe::Images;
-use crate::recipe::repository::publish;
+use crate::recipe::repository::{UBUNTU, publish};
 
 const ENGINE: [&str; 2] = ["docker.io", "containerd"];
 
@@ -68,7 +68,7 @@ async fn make(packages: &Packages, work: &Path, images: &Images) -> Result<()> {
     let mut channels = Vec::from_iter(ENGINES.iter().map(|engine| engine.channel));
     channels.push(&channel);
     let signer = images.keys.signer().await?;
-    publish(&packages.repository(), &channels, &signer).await?;
+    publish(&packages.repository(), UBUNTU, &channels, &signer).await?;
     signer.close().await?;
     write(&packages.dir.join(CHANNEL), &channel)?;
     remove(work)
