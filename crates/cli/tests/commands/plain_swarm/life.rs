@@ -109,6 +109,19 @@ async fn settings_labels_roles_and_removals_are_applied() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn apply_runs_the_hooks_that_a_failed_roll_has_left() {
+    let mut site = installed(&["m1", "w1"], &[]).await;
+    let hooks = "hooks: {maintenance: {after: ['test -e /tmp/ready && touch /tmp/done']}}";
+    site.hosts.insert("w1", hooks);
+    site.expect("roll --only w1 --yes -- true", 1).await;
+    site.on("w1", "touch /tmp/ready").await;
+
+    site.expect("apply", 0).await;
+
+    site.on("w1", "test -e /tmp/done").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lost_quorum_is_recovered_and_apply_restores_three_managers() {
     let site = installed(&["m1", "m2", "m3", "w1"], &[]).await;
     site.on("m1", CREATE).await;
