@@ -24,7 +24,9 @@ const REQUIREMENTS: [&str; 2] = ["ansible==12.3.0", "ansible-core==2.19.14"];
 const PYTHON: &str = "set -e
     apt-get update -q
     DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends python3 python3-apt
-    rm -r /var/lib/apt/lists/*_* /var/cache/apt/*.bin";
+    rm -r /var/lib/apt/lists/*_* /var/cache/apt/*.bin
+    # Ansible takes the time of this directory for that of the last update.
+    touch -d @0 /var/lib/apt/lists";
 
 /// The samples of one tool.
 #[derive(Default)]
