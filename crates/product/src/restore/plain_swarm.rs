@@ -4,6 +4,7 @@
 //! refuses to load a state with such a certificate, but renews it if the swarm is forced without being loaded
 //! first. With MKE as the certificate authority, the effect of that is unknown.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use config::Version;
@@ -33,6 +34,10 @@ const RENEWAL_TIMEOUT: Duration = Duration::from_secs(300);
 const NEWER_ENGINE_HINT: &str =
     "install a newer engine on this host, or choose a newer release of its operating system";
 
+/// Whether the first plan of this run has restored the swarm.
+#[derive(Default)]
+struct Restored(AtomicBool);
+
 /// Returns the manager on which the swarm is restored, or why there is none.
 pub(super) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
     let address = backup.detail(Part::Swarm, SWARM_ADDRESS).ok_or_else(|| {
@@ -54,9 +59,11 @@ pub(super) fn findings(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding
         let message = older_engine(backup, &hosts[id].facts)?;
         return Some(CheckId::RestoreEngine.error(id, message, NEWER_ENGINE_HINT));
     }
-    if hosts
-        .facts()
-        .any(|(_, facts)| facts.swarm.is_being_restored)
+    let is_own = hosts.run.cache::<Restored>().0.load(Ordering::Relaxed);
+    if is_own
+        || hosts
+            .facts()
+            .any(|(_, facts)| facts.swarm.is_being_restored)
     {
         return None;
     }
@@ -137,6 +144,7 @@ pub(super) async fn restore(
         command.elevated(),
     )
     .await?;
+    cx.run.cache::<Restored>().0.store(true, Ordering::Relaxed);
     Ok(facts)
 }
 

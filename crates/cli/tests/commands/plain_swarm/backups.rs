@@ -33,8 +33,15 @@ async fn one_restore_on_bare_hosts_brings_the_swarm_back() {
         .await;
     site.cluster = "";
     let plan = site.expect(&backup.restore("--dry-run"), 3).await;
-    site.expect(&backup.restore("--yes"), 0).await;
+    let first = site.expect(&backup.restore("--yes"), 0).await;
+    let second = site.expect(&backup.restore("--yes"), 0).await;
 
+    assert!(
+        !first.stderr.contains("already restored"),
+        "{}",
+        first.stderr
+    );
+    assert_has(&second.stderr, "already restored");
     let name = backup.file.file_name().unwrap().to_str().unwrap();
     assert_has(&status.stdout, &format!("`launchpad restore {name}"));
     assert_snapshot!(backup.transcript(&plan));
