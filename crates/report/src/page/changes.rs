@@ -85,6 +85,9 @@ fn executed(history: &History) -> String {
     parts.extend(reverted.map(|part| format!("{part} (reverted)")));
     match parts.len() {
         0 if history.changes().next().is_none() => "no changes".to_owned(),
+        0 if history.changes().all(|work| work.ok == Some(true)) => {
+            format!("{} done", count(history.changes().count(), "step"))
+        }
         0 => "no change was completed".to_owned(),
         1..=MAX_NAMED => parts.join(", "),
         all => format!(

@@ -109,6 +109,24 @@ async fn settings_labels_roles_and_removals_are_applied() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_only_restores_a_label_is_listed_as_a_change() {
+    let site = installed(&["m1"], &[]).await;
+    site.on(
+        "m1",
+        "docker node update --label-rm com.mirantis.launchpad.cluster m1",
+    )
+    .await;
+
+    let applied = site.expect("apply", 0).await;
+    let runs = site.expect_after(applied, "runs", 0).await.stdout;
+
+    assert!(
+        runs.contains("apply") && !runs.contains("no change"),
+        "{runs}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn apply_runs_the_hooks_that_a_failed_roll_has_left() {
     let mut site = installed(&["m1", "w1"], &[]).await;
     let hooks = "hooks: {maintenance: {after: ['test -e /tmp/ready && touch /tmp/done']}}";
