@@ -408,43 +408,51 @@ fn generates_a_valid_json_schema() {
     }
 }
 
+fn of_kind(kind: &str, host: &str, spec: &str) -> String {
+    format!(
+        "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: {kind}\n\
+         spec: {{hosts: [{{role: manager, ssh: {{address: 10.0.0.1}}, {host}}}], {spec}}}\n"
+    )
+}
+
 #[test]
 fn the_schema_and_the_loader_agree_about_the_kind() {
     let validator = validator();
-    for (kind, host, spec, is_valid) in [
-        ("swarm", "", "", true),
-        (
-            "swarm",
-            "",
-            "mcr: {channel: stable-25.0, prune: true}",
-            true,
-        ),
-        ("swarm", "", "mcr: {packages: [docker-ce=5:27.3.1-1]}", true),
-        (
-            "swarm",
-            "",
-            "mcr: {packages: [docker-ce], channel: stable-25.0}",
-            false,
-        ),
-        ("swarm", "", "mcr: {prune: true}", false),
-        ("swarm", "", "mke: {version: 3.8.8}", false),
-        ("swarm", "", "msr: {version: 2.9.27}", false),
-        ("swarm", "imageDir: images", "", false),
-        ("mke", "", "mcr: {channel: stable-25.0}", false),
+    for (kind, spec, is_valid) in [
+        ("swarm", "", true),
+        ("swarm", "mcr: {channel: stable-25.0, prune: true}", true),
+        ("swarm", "mcr: {packages: [docker-ce=5:27.3.1-1]}", true),
+        ("swarm", "mke: {version: 3.8.8}", false),
+        ("swarm", "msr: {version: 2.9.27}", false),
+        ("mke", "mcr: {channel: stable-25.0}", false),
         (
             "mke",
-            "",
             "mcr: {packages: [docker-ce]}, mke: {version: 3.8.8}",
             false,
         ),
     ] {
-        let text = format!(
-            "apiVersion: launchpad.mirantis.com/mke/v1.6\nkind: {kind}\n\
-             spec: {{hosts: [{{role: manager, ssh: {{address: 10.0.0.1}}, {host}}}], {spec}}}\n"
-        );
+        let text = of_kind(kind, "", spec);
 
         assert_eq!(errors_at(&text, "spec").is_empty(), is_valid, "{text}");
         assert_eq!(validator.is_valid(&as_json(&text)), is_valid, "{text}");
+    }
+}
+
+/// The schema has no rules about hosts or the channel, so editors do not find these.
+#[test]
+fn the_loader_rejects_settings_that_a_plain_swarm_cannot_use() {
+    for (host, spec, path) in [
+        (
+            "",
+            "mcr: {packages: [docker-ce], channel: stable-25.0}",
+            "spec.mcr.packages",
+        ),
+        ("", "mcr: {prune: true}", "spec.mcr.prune"),
+        ("imageDir: images", "", "spec.hosts[0].imageDir"),
+    ] {
+        let text = of_kind("swarm", host, spec);
+
+        assert_eq!(errors_at(&text, path).len(), 1, "{text}");
     }
 }
 

@@ -56,6 +56,7 @@ const STOPS: &[(Code, &str)] = &[
     (Code::Destination, "s"),
     (Code::RepeatedDestination, "s"),
     (Code::ManagedPath, "s"),
+    (Code::NotForKind, "sr"),
 ];
 
 #[test]

@@ -298,7 +298,7 @@ mod tests {
             ("LP-X0013", Some(Code::AliasInItself)),
             ("LP-C9999", None),
             ("LP-C0009", Some(Code::Syntax)),
-            ("LP-C0118", Some(Code::NotToml)),
+            ("LP-C0119", Some(Code::NotForKind)),
             ("LP-C0300", Some(Code::MissingKey)),
             ("LP-C0007", Some(Code::Unreadable)),
             ("-1", None),
