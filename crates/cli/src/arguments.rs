@@ -102,10 +102,10 @@ pub(crate) enum Command {
         after_help = "Example: launchpad roll prod.yaml --reboot --sudo -- dnf -y upgrade kernel"
     )]
     Roll(RollArguments),
-    /// Save an encrypted MKE backup to this machine
+    /// Save an encrypted backup to this machine
     #[command(after_help = "Example: launchpad backup prod.yaml --backup-dir /mnt/backups")]
     Backup(BackupArguments),
-    /// Replace MKE with a backup, in the same swarm or on new hosts
+    /// Restore a backup of MKE or of a swarm
     #[command(after_help = "Example: launchpad restore -c prod.yaml BACKUP.tar.gpg --dry-run")]
     Restore(RestoreArguments),
     /// Recover a cluster that has lost its manager quorum
@@ -114,7 +114,7 @@ pub(crate) enum Command {
     /// Bundle packages and images for offline installation
     #[command(after_help = "Example: launchpad bundle prod.yaml --from ubuntu@jammy.example.com")]
     Bundle(BundleArguments),
-    /// Remove MKE, MSR and the container runtime from all hosts
+    /// Dissolve the cluster, and remove any MKE, MSR and MCR
     #[command(after_help = "Example: launchpad reset prod.yaml --dry-run")]
     Reset(ResetArguments),
     /// Show whether the cluster is healthy, and what to do if not
