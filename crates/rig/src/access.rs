@@ -110,7 +110,7 @@ impl Place {
 const READ_ONLY: &str =
     "find the cause (`findmnt -T`, `dmesg`), then remount it with `mount -o remount,rw`";
 const FULL: &str =
-    "free space there: `docker system df` and `journalctl --disk-usage` show common causes";
+    "free disk space there: `docker system df` and `journalctl --disk-usage` show common causes";
 
 /// A problem that prevents writing to a file system.
 #[derive(Debug, Clone)]

@@ -96,7 +96,7 @@ fn scripts_of_the_ci_guide_install_a_cluster_and_detect_no_drift() {
     let home = tempfile::tempdir().unwrap();
     let config =
         "{apiVersion: launchpad.mirantis.com/mke/v1.6, kind: mke, metadata: {name: ci}, spec: {
-        hosts: [{role: manager, ssh: {address: 10.0.0.11, user: ops}}], mcr: {channel: stable-25.0},
+        hosts: [{role: manager, ssh: {address: 10.1.0.11, user: ops}}], mcr: {channel: stable-25.0},
         mke: {version: 3.8.17, adminUsername: admin, adminPassword: placeholder}}}";
     std::fs::write(home.path().join("launchpad.yaml"), config).unwrap();
     let up = RunningFleet::start_in(home, &["--time", "instant"]);

@@ -289,7 +289,7 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
                 data_root,
                 gigabytes(disk)
             ),
-            "free space there, or use a larger disk",
+            "free disk space there, or use a larger disk",
         ));
     }
     found

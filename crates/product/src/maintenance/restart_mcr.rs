@@ -71,9 +71,9 @@ impl Upgrade for RestartMcr {
 
     fn names(role: Role) -> (&'static str, &'static str) {
         match role {
-            Role::Manager => ("restart-mcr", "Restart the engine on managers"),
-            Role::Worker => ("restart-mcr-on-workers", "Restart the engine on workers"),
-            Role::Msr => ("restart-mcr-on-msr", "Restart the engine on MSR hosts"),
+            Role::Manager => ("restart-mcr", "Restart engines on managers"),
+            Role::Worker => ("restart-mcr-on-workers", "Restart engines on workers"),
+            Role::Msr => ("restart-mcr-on-msr", "Restart engines on MSR hosts"),
         }
     }
 

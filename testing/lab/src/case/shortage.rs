@@ -109,7 +109,7 @@ async fn no_room(test: &mut TestContext, path: &str) -> Result<()> {
             &address,
             "0.5 GB of free disk under /var/lib/docker",
             "has 0.3 GB",
-            "free space there",
+            "free disk space there",
         ],
         never_says: &[],
     };

@@ -47,7 +47,7 @@ async fn commands_in_hints_have_no_secrets_outside_a_terminal() {
     let refused = run_words(&hosts, CONFIG, &["roll", "--", &script], Given::default()).await;
 
     assert_has(&failed.stderr, "repeat with: launchpad apply ");
-    assert_has(&refused.stderr, "sh -c 'echo [REDACTED]'");
+    assert_has(&refused.stderr, "put `sh -c` before it");
     for text in [failed.stderr, refused.stderr] {
         assert!(
             !text.contains(PASSWORD) && !text.contains("t0ken"),

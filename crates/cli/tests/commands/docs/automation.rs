@@ -258,7 +258,7 @@ async fn jobs_deliver_all_snippets_of_the_manual_in_one_file() {
         &validated,
         "`spec.mke.keyData`, which is missing or a placeholder",
     );
-    assert_has(&planned, "Restart the engine");
+    assert_has(&planned, "Restart engines");
     pipeline
         .site
         .on("w1", "ls /etc/docker/certs.d/*/ca.crt")

@@ -66,7 +66,7 @@ async fn saved_facts_are_rehearsed() {
         .await;
 
         assert_eq!(ran.status, 0, "{release}: {}", ran.stderr);
-        assert_has(&ran.stdout, "Restart the engine on workers");
+        assert_has(&ran.stdout, "Restart engines on workers");
     }
 }
 

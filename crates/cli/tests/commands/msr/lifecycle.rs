@@ -219,7 +219,7 @@ async fn workers_with_a_replica_are_restarted_one_at_a_time() {
         "{}",
         ran.stderr
     );
-    let title = "Restart the engine on MSR hosts";
+    let title = "Restart engines on MSR hosts";
     assert!(plan.stdout.contains(title), "{}", plan.stdout);
     assert_eq!(status(&fleet, CONFIG).await, ("2.9.28".to_owned(), 3, 3));
 }

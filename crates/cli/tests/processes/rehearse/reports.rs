@@ -80,7 +80,7 @@ fn summary_and_report_have_the_same_figures() {
     }
     let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
     let (seen, _) = seen.split_once('<').unwrap();
-    let line = format!("seen down for {seen} by the health checks");
+    let line = format!("seen down for {seen} by launchpad's own health checks");
     assert!(out.contains(&line), "{line}\n{out}");
 }
 

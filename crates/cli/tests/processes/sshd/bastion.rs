@@ -86,9 +86,6 @@ fn status_keeps_a_sentence_whole_when_it_omits_the_address() {
 
     let ran = server.launchpad(&["status", "--json", "--timeout", "2m"]);
 
-    assert!(
-        ran.stdout.contains("no key to offer to the host: none of"),
-        "{}",
-        ran.stdout
-    );
+    let sentence = regex::Regex::new(r"no key to offer to the host \(user `[^`]+`\): none of");
+    assert!(sentence.unwrap().is_match(&ran.stdout), "{}", ran.stdout);
 }
