@@ -15,7 +15,9 @@ use std::time::Duration;
 
 use rig::{Command, Effect};
 
+use crate::action::Action;
 use crate::family::Selection;
+use crate::owned::Owned;
 use crate::paths::{self, Paths};
 use crate::platform::{Platform, Support, SystemOps};
 use crate::proxy;
@@ -61,6 +63,20 @@ impl SystemOps for Linux {
             own_engine: self.selection.own_engine(),
             has_btrfs: self.selection.row.manager == rig::packages::Manager::Zypper,
         }
+    }
+
+    fn revert_record(&self, former: &Owned) -> Vec<Action> {
+        let mut actions = vec![self.record(former)];
+        // Without a channel, that change may be all that launchpad has recorded on the host.
+        if former.is_empty() {
+            actions.push(Action::script(
+                "remove the directory of the record",
+                r#"rmdir "${1%/*}" 2>/dev/null || true"#,
+                &[self.paths().record],
+                Duration::from_secs(60),
+            ));
+        }
+        actions
     }
 
     fn paths(&self) -> &'static Paths {

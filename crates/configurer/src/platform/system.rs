@@ -21,6 +21,11 @@ pub trait SystemOps {
         owned.record_at(self.paths())
     }
 
+    /// Like [`Self::record`], for the record from before a change that is reverted.
+    fn revert_record(&self, former: &Owned) -> Vec<Action> {
+        vec![self.record(former)]
+    }
+
     /// Tests which sources the host can reach, using the proxies in `environment`.
     /// [`Sources::read`] parses the output.
     fn probe(&self, sources: &Sources, environment: &BTreeMap<String, String>) -> Command;

@@ -316,7 +316,9 @@ pub(crate) async fn restore_settings(
     former: &FormerSettings,
 ) -> Result<(), Failure> {
     let settings = platform.write_settings(former.text.clone());
-    execute(cx, id, &[settings, platform.record(&former.owned)]).await?;
+    let mut actions = vec![settings];
+    actions.extend(platform.revert_record(&former.owned));
+    execute(cx, id, &actions).await?;
     crate::discovery::emit_fact(cx, id, phase::event::SETTINGS_REVERTED, Value::Bool(true));
     Ok(())
 }
