@@ -110,7 +110,7 @@ spec:
 
   mcr:
     channel: stable-25.0
-    # packages: [docker-ce]                 # only for `kind: swarm`, in place of `channel`
+    # packages: [docker-ce]                 # only for a plain swarm, in place of `channel`
     repoURL: https://repos.mirantis.com
     installURLWindows: https://get.mirantis.com/install.ps1
     # repoKeys: [DD911E995A64A202E85907D6BC14F10B6D085F96]

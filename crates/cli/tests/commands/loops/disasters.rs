@@ -143,16 +143,13 @@ impl Trial {
         settle().await;
         operator.on(MANAGERS[0], PLANT).await?;
         let data = operator.data().await?;
-        let mut backup = Trace::default();
-        if scenario.kind.has_mke() {
-            let line = if scenario.has_swarm_backup {
-                "backup --swarm --yes"
-            } else {
-                "backup"
-            };
-            backup = operator.launchpad(line).await?;
-            must_succeed(&backup)?;
-        }
+        let line = if scenario.has_swarm_backup || !scenario.kind.has_mke() {
+            "backup --swarm --yes"
+        } else {
+            "backup"
+        };
+        let backup = operator.launchpad(line).await?;
+        must_succeed(&backup)?;
         settle().await;
         self.inject(scenario, &backup).await?;
 
