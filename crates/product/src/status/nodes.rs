@@ -61,8 +61,8 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
         }
         if owner.is_none() && is_complete {
             let hint = if prune::is_selected(run, id, node) {
-                let apply = run.config.command_line(Suggest::Apply);
-                format!("its removal is pending: run `{apply}` when all hosts are reachable")
+                "its removal is pending: the next `apply` that reaches all hosts removes it"
+                    .to_owned()
             } else {
                 prune::unlisted_hint(id, node)
             };

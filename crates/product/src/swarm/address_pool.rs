@@ -7,6 +7,7 @@ use phase::Finding;
 use crate::check_id::CheckId;
 use crate::engine::networks::{self, UsedNetwork};
 use crate::run::Hosts;
+use crate::run::situation::Swarm;
 
 /// The default pool is kept if this many of its networks are free.
 const FREE_NETWORKS: u32 = 256;
@@ -42,7 +43,7 @@ pub(super) fn chosen(hosts: &Hosts) -> Option<String> {
 
 /// Warns if the first networks of a new swarm would overlap a host or a bridge.
 pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
-    if hosts.cluster.has_swarm() {
+    if hosts.cluster.has_swarm() || hosts.cluster.situation.swarm == Swarm::Unknown {
         return None;
     }
     let config = &hosts.run.config;

@@ -6,6 +6,7 @@ use phase::Finding;
 
 use crate::check_id::CheckId;
 use crate::run::Hosts;
+use crate::run::situation::Swarm;
 
 const AVAILABILITY: &str = "--availability";
 
@@ -42,7 +43,7 @@ const FLAGS: [(&str, &[&str], &str, &str); 4] = [
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let config = &hosts.run.config;
-    if hosts.cluster.has_swarm() {
+    if hosts.cluster.has_swarm() || hosts.cluster.situation.swarm == Swarm::Unknown {
         return Vec::new();
     }
     let mut found = Vec::new();
