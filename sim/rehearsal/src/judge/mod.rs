@@ -32,7 +32,7 @@ use self::convergence::NextPlan;
 use self::inventory::Inventory;
 use self::layout::Layout;
 use self::series::Series;
-pub use self::serving::{SERVES, stable_replicas};
+pub use self::serving::{NEEDS, SERVES, stable_replicas};
 use self::steps::Steps;
 use self::turns::Turns;
 use self::workloads::Workloads;
@@ -193,7 +193,6 @@ impl Sink for Judge {
         | Event::RunFinished { .. }) = &envelope.event
         {
             enter(&self.fleet, |world, now| {
-                state.workloads.follow_failures(world);
                 lock(&self.series).receive(event, state, world, now);
                 if let Some(blame) = &self.blame {
                     lock(blame).receive(event, state, world, now);

@@ -5,14 +5,15 @@
 //! 2. The last of several replicas stop only if the plan has announced the outage.
 //! 3. A run does not succeed while one of its hosts is the cause of such a failure or shortage.
 //!
-//! Failures during the outage of another workload cannot be told from a missing dependency, so they no
-//! longer count once the workload is complete again. The trial `loops/dependencies.rs` knows whether its
-//! change is harmless, and limits how far such a run may go.
+//! A fixture can declare that a workload exits without its dependency. Its failures then no longer count once
+//! it is complete again. The trial `loops/dependencies.rs` knows their true cause, and limits how far a run may go.
+//!
+//! The manual lists two limits, which these rules permit: a replica that is ready again after one late crash counts as
+//! back, and the first failure on a host that a run has left empty is an old fault to the next run.
 //!
 //! Only an override excuses a loss. No history, record or warning of launchpad does.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use fleet::world::World;
@@ -27,22 +28,12 @@ const NOTICE: Duration = Duration::from_secs(10);
 /// So many failures on a host are no accident, even if the workload is complete elsewhere.
 const REPEATEDLY: usize = 3;
 
-/// How long a workload without a health check may need to start after it seems ready.
-const STARTUP: Duration = Duration::from_mins(2);
-
 #[derive(Default)]
 pub(super) struct Series {
     /// `None` before the first downtime.
     workloads: Option<BTreeMap<String, Harm>>,
     /// The hosts that the current run has taken down.
     visited: BTreeSet<String>,
-    outages: Vec<Outage>,
-}
-
-/// A period that begins when a run stops the last ready replicas of a workload.
-struct Outage {
-    workload: String,
-    period: Range<Duration>,
 }
 
 /// What the runs have done to one workload.
@@ -57,6 +48,8 @@ struct Harm {
     current: BTreeSet<String>,
     /// The same for earlier runs, until the workload is complete.
     earlier: BTreeSet<String>,
+    /// The changed hosts that the previous run has left without a replica or a failure, until the next one begins.
+    untested: BTreeSet<String>,
     /// When the workload was last seen complete.
     complete_at: Duration,
 }
@@ -79,9 +72,6 @@ impl Series {
                     return;
                 };
                 let all = self.observe(world, now);
-                if !self.visited.contains(&host) {
-                    self.note_outages(&host, &all, now);
-                }
                 self.interrupt(&host, step, run, &all)
             }
             Event::RunFinished { ending, .. } if self.workloads.is_some() => {
@@ -106,34 +96,23 @@ impl Series {
             let Some(serving) = all.get_mut(name) else {
                 continue;
             };
+            for host in std::mem::take(&mut harm.untested) {
+                if serving.failures.contains_key(&host) {
+                    harm.changed.remove(&host);
+                }
+            }
             if harm.is_complete(serving) {
                 harm.complete_at = now;
             }
-            let is_excused = |time: Duration| {
-                let mut others = self.outages.iter().filter(|one| one.workload != *name);
-                time <= harm.complete_at && others.any(|one| one.period.contains(&time))
-            };
+            if !serving.has_dependency {
+                continue;
+            }
             serving.failures.retain(|_, ages| {
-                ages.retain(|age| !is_excused(now.saturating_sub(*age)));
+                ages.retain(|age| now.saturating_sub(*age) > harm.complete_at);
                 !ages.is_empty()
             });
         }
         all
-    }
-
-    /// Ends the outages that are over, and begins those that the downtime of `host` causes.
-    fn note_outages(&mut self, host: &str, all: &Declared, now: Duration) {
-        for (name, serving) in all.iter().filter(|(_, one)| !one.ready.is_empty()) {
-            for outage in self.outages.iter_mut().filter(|one| one.workload == *name) {
-                outage.period.end = outage.period.end.min(now + STARTUP);
-            }
-            if serving.ready.iter().all(|one| one == host) {
-                self.outages.push(Outage {
-                    workload: name.clone(),
-                    period: now..Duration::MAX,
-                });
-            }
-        }
     }
 
     fn interrupt(
@@ -170,7 +149,9 @@ impl Series {
                 broken.push(format!("`{name}` loses its replica on {host} before it has recovered from an earlier run"));
             }
             let is_last = harm.hosts > 1 && now.ready.iter().all(|one| one == host);
-            if is_last && stops_all(step, now.in_drain) && !run.workloads.allows_outage(name) {
+            let is_announced = run.workloads.allows_outage(name)
+                || now.has_dependency && run.workloads.may_gather(name);
+            if is_last && stops_all(step, now.in_drain) && !is_announced {
                 broken.push(format!(
                     "`{name}` loses its last replica on {host}, and no plan said so"
                 ));
@@ -198,6 +179,11 @@ impl Series {
             };
             harm.earlier.append(&mut harm.current);
             harm.update(now);
+            if harm.is_complete(now) {
+                harm.untested.clone_from(&harm.changed);
+                harm.untested
+                    .retain(|host| !now.ready.contains(host) && !now.failures.contains_key(host));
+            }
             let mut causes = harm.failing(now).chain(&harm.earlier);
             if ending == Ending::Done
                 && !run.workloads.is_overridden(name)
@@ -234,8 +220,14 @@ impl Harm {
     fn failing<'h>(&'h self, now: &'h Serving) -> impl Iterator<Item = &'h String> {
         let stable = now.stable();
         let is_complete = stable.len() >= self.replicas.min(now.wanted);
-        let needed = if is_complete { REPEATEDLY } else { 1 };
         self.changed.iter().filter(move |host| {
+            // Such a replica starts with its host, so it can crash before the run looks at it.
+            let is_back = now.in_drain == InDrain::Stay && now.ready.contains(host);
+            let needed = if is_complete {
+                REPEATEDLY
+            } else {
+                1 + usize::from(is_back)
+            };
             let ages = now.failures.get(*host).into_iter().flatten();
             ages.filter(|age| **age >= NOTICE).count() >= needed && !stable.contains(host)
         })

@@ -18,6 +18,9 @@ use fleet::{Fleet, HostId};
 /// The label that declares a service, a plain container or the pods of a controller.
 pub const SERVES: &str = "fleet.serves";
 
+/// The label that declares the workload without which a service or a pod exits.
+pub const NEEDS: &str = "fleet.needs";
+
 /// A replica proves nothing until its workload has not failed on its host for so long.
 const PROOF: Duration = Duration::from_secs(60);
 
@@ -34,6 +37,7 @@ pub(super) struct Serving {
     /// How long ago replicas have failed, by host.
     pub(super) failures: BTreeMap<String, Vec<Duration>>,
     pub(super) in_drain: InDrain,
+    pub(super) has_dependency: bool,
 }
 
 /// What a drain does to the replicas on a node.
@@ -42,6 +46,7 @@ pub(super) enum InDrain {
     #[default]
     Stay,
     Stop,
+    /// They can, so the simulation itself records a drain that stops the last one.
     LeaveOneByOne,
 }
 
@@ -77,7 +82,11 @@ pub(super) fn observe(world: &mut World, now: Duration) -> Declared {
             if service.spec.labels.contains_key(SERVES) {
                 let serving = Serving {
                     wanted: wanted(swarm, service, now),
-                    in_drain: InDrain::Stop,
+                    in_drain: match service.spec.replicas {
+                        Some(_) => InDrain::LeaveOneByOne,
+                        None => InDrain::Stop,
+                    },
+                    has_dependency: service.spec.labels.contains_key(NEEDS),
                     ..Serving::default()
                 };
                 all.insert(service.spec.name.clone(), serving);
@@ -150,7 +159,10 @@ fn name(workload: &Workload) -> String {
 
 fn of_pods(kubernetes: &Kubernetes, workload: &Workload, now: Duration) -> Serving {
     let pods = kubernetes.pods_of(workload);
-    let mut serving = Serving::default();
+    let mut serving = Serving {
+        has_dependency: workload.labels.contains_key(NEEDS),
+        ..Serving::default()
+    };
     if workload.kind == Kind::DaemonSet {
         serving.wanted = BTreeSet::from_iter(pods.iter().map(|pod| &pod.node)).len();
     } else {

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fleet::HostId;
 use fleet::world::World;
 use phase::{Effect, Event};
 use product::check_id::CheckId;
@@ -100,20 +99,21 @@ impl Workloads {
         }
     }
 
-    /// Permits the outages whose condition has come true.
-    pub(super) fn follow_failures(&mut self, world: &World) {
-        let has_failed = |name: &&String| {
-            (0..world.hosts.len())
-                .any(|host| world.engine(HostId(host)).failures.contains_key(*name))
-        };
-        self.announced
-            .extend(self.may_gather.iter().filter(has_failed).cloned());
+    /// Returns whether a plan has said that a restart may stop all replicas. That never permits a drain to do so.
+    pub(super) fn may_gather(&self, name: &str) -> bool {
+        self.may_gather.contains(name)
     }
 
     pub(super) fn check_outages(&self, world: &World, violations: &mut Violations) {
         let swarms = world.engines.swarms.iter().zip(&self.earlier);
         let outages = swarms.flat_map(|(swarm, earlier)| swarm.outages.iter().skip(*earlier));
-        for name in outages.filter(|name| !self.allows_outage(name)) {
+        // A periodic job that was between two of its runs had no replica to lose.
+        let was_idle = |name: &String| {
+            self.before
+                .get(name)
+                .is_some_and(|(_, desired)| *desired == 0)
+        };
+        for name in outages.filter(|name| !self.allows_outage(name) && !was_idle(name)) {
             let what =
                 format!("a drain left `{name}` without a ready replica, and no plan said so");
             violations.add(Invariant::Workloads, what);

@@ -1,29 +1,34 @@
 //! A trial of a rollout with default flags, on a cluster whose clients exit until their database is back.
 //!
-//! - **Good changes finish.** A harmless change stops only at a limit that the manual lists, and only if no
-//!   replica works on a host that the run has changed.
-//! - **Bad changes stop early.** Once replicas have failed on a broken host, at most one more host gets the
-//!   change. The judge allows that only during the outage of another workload. A replica is left.
-//!
-//! Each trial prints its outcome, so `./dev simulate` shows how often harmless changes stop.
+//! - **No drain takes the last replicas on a guess.** A client with several replicas always has one, unless an
+//!   `Outage:` line names it, its dependency is down, or its replicas crash late.
+//! - **Bad changes fail the run, and stop early.** Once replicas have failed on a broken host, no further host gets
+//!   the change, or one if another service has been down. A replica is left, and `status` names the workload.
+//! - **Good changes finish.** A harmless change stops only at a limit that the manual lists, only if no replica
+//!   works on a host that the run has changed, and in at most 5% of the trials.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+mod history;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fleet::engine::swarm::node::Availability;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
+use self::history::History;
 use crate::harness::trace::{Series, Trace, block_on_simulated};
 use crate::loops::trial::check_run;
-use crate::site::fragile::{BREAKING_COMMAND, BREAKING_SETTINGS, is_broken, workers};
-use crate::site::kind::Kind;
+use crate::site::fragile::{BREAKING_COMMAND, BREAKING_SETTINGS, is_broken, workers, working_role};
+use crate::site::kind::{Kind, Roles};
 use crate::site::stack::{Database, Stack};
 use crate::site::{Site, settle};
 
 const HOSTS: [&str; 6] = ["m1", "w1", "w2", "w3", "w4", "w5"];
+const MANAGERS: [&str; 3] = ["m1", "m2", "m3"];
+
+/// With fewer harmless trials, the share of stops is mostly chance.
+const MIN_SAMPLE: usize = 100;
 
 /// The time that a run has to notice a failure.
 const NOTICE: Duration = Duration::from_secs(10);
@@ -31,6 +36,8 @@ const NOTICE: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone)]
 struct Trial {
     kind: Kind,
+    hosts: &'static [&'static str],
+    /// The number of hosts that run the workloads.
     workers: usize,
     stack: Stack,
     rollout: Rollout,
@@ -49,7 +56,7 @@ enum Rollout {
 
 /// The cases in which launchpad cannot tell a harmless change from a bad one.
 #[derive(Debug)]
-enum Limit {
+pub(crate) enum Limit {
     /// A client has lost its dependency in two downtimes.
     TwoOutages,
     NoSafePlace,
@@ -57,33 +64,57 @@ enum Limit {
     PacedPods,
 }
 
-/// What has happened on the hosts.
-#[derive(Default)]
-struct History {
-    /// When each worker was first drained or broken, and whether it had a replica of `api` until then.
-    downtimes: BTreeMap<&'static str, (Duration, bool)>,
-    broken: BTreeMap<&'static str, Duration>,
-    /// How often the dependency of each client has gone down.
-    outages: BTreeMap<&'static str, usize>,
+pub(crate) enum Outcome {
+    Finished,
+    Stopped(Limit),
+    /// The change was a breaking one.
+    Contained,
 }
 
-#[expect(
-    clippy::print_stdout,
-    reason = "the outcomes of many seeds are counted"
-)]
-pub(crate) fn run(seed: u64) -> Result<(), String> {
-    let trial = Trial::draw(&mut SmallRng::seed_from_u64(seed), Kind::of(seed));
+pub(crate) fn run(seed: u64) -> Result<Outcome, String> {
+    let trial = Trial::draw(
+        &mut SmallRng::seed_from_u64(seed),
+        Kind::of(seed),
+        Roles::of(seed),
+    );
     let outcome = block_on_simulated(trial.play()).map_err(|why| format!("{trial:?}\n{why}"))?;
-    println!("dependencies, seed {seed}: {outcome}");
-    Ok(())
+    if let Outcome::Stopped(limit) = &outcome {
+        print(&format!("seed {seed} has stopped: {limit:?}, {trial:?}"));
+    }
+    Ok(outcome)
+}
+
+/// Requires that at most 5% of the harmless changes have stopped.
+pub(crate) fn check_share(outcomes: &[Outcome]) {
+    let harmless = outcomes
+        .iter()
+        .filter(|one| !matches!(one, Outcome::Contained))
+        .count();
+    let stopped = outcomes
+        .iter()
+        .filter(|one| matches!(one, Outcome::Stopped(_)))
+        .count();
+    let share = format!("{stopped} of {harmless} harmless changes have stopped");
+    print(&share);
+    assert!(harmless < MIN_SAMPLE || stopped * 20 <= harmless, "{share}");
+}
+
+#[expect(clippy::print_stdout, reason = "`./dev simulate` shows the stops")]
+fn print(line: &str) {
+    println!("dependencies: {line}");
 }
 
 impl Trial {
-    fn draw(rng: &mut SmallRng, kind: Kind) -> Self {
-        let workers = *[2, 3, 3, 3, 4, 5].choose(rng).unwrap();
+    fn draw(rng: &mut SmallRng, kind: Kind, roles: Roles) -> Self {
+        let count = *[2, 3, 3, 3, 4, 5].choose(rng).unwrap();
+        let (hosts, workers): (&'static [_], &'static [_]) = match roles {
+            Roles::OneNode => (&MANAGERS[..1], &MANAGERS[..1]),
+            Roles::OnlyManagers => (&MANAGERS, &MANAGERS),
+            Roles::WithWorkers => (&HOSTS[..=count], &HOSTS[1..=count]),
+        };
         let mut some = |counts: &[usize]| {
             let count = *counts.choose(rng).unwrap();
-            Vec::from_iter(HOSTS[1..=workers].choose_multiple(rng, count).copied())
+            Vec::from_iter(workers.choose_multiple(rng, count).copied())
         };
         let worker = some(&[1])[0];
         let stack = Stack {
@@ -99,6 +130,8 @@ impl Trial {
             clients_are_pods: rng.random_ratio(1, 4) && kind.has_mke(),
             clients_are_slow: rng.random_ratio(1, 3),
             crashes_late: rng.random_ratio(1, 3),
+            has_agents: rng.random(),
+            has_periodic_job: rng.random_ratio(1, 3),
         };
         let rollouts = [
             Rollout::Restart,
@@ -107,7 +140,8 @@ impl Trial {
         ];
         Self {
             kind,
-            workers,
+            hosts,
+            workers: workers.len(),
             stack,
             rollout: *rollouts.choose(rng).unwrap(),
             concurrency: if rng.random_ratio(1, 3) { 2 } else { 1 },
@@ -116,21 +150,15 @@ impl Trial {
         }
     }
 
-    /// Returns the outcome.
-    async fn play(&self) -> Result<String, String> {
-        let site = Site::installed_as(self.kind, &HOSTS[..=self.workers], &[], &[]).await;
+    async fn play(&self) -> Result<Outcome, String> {
+        let site = Site::installed_as(self.kind, self.hosts, &[], &[]).await;
         self.stack.deploy(&site).await;
-        let history = Arc::new(Mutex::default());
-        tokio::spawn(follow(
-            site.clone(),
-            self.stack.clone(),
-            Arc::clone(&history),
-        ));
+        let history = History::follow(site.clone(), self.stack.clone());
         let series = Series::new(&site.fleet, self.config(&site));
         let selections = if self.is_split {
             workers(&site)
         } else {
-            vec!["worker"]
+            vec![working_role(&site)]
         };
         let mut printed = String::new();
         let mut last = Trace::default();
@@ -142,6 +170,8 @@ impl Trial {
             check_run(&site.fleet, &last)?;
             printed += &last.printed;
             limit = self.limit(&site, &history.lock().unwrap(), &last);
+            self.judge_run(&site, &mut history.lock().unwrap(), &last)
+                .map_err(|why| format!("{why}\n{printed}"))?;
             // The operator does not continue before the database answers.
             tokio::time::sleep(self.stack.database.starts_in).await;
             // A late crash between two runs passes for an old fault, so the manual says to check first.
@@ -154,6 +184,12 @@ impl Trial {
         // The kubelet waits up to five minutes before it restarts a container.
         tokio::time::sleep(Duration::from_mins(5)).await;
         settle().await;
+        if !self.is_harmless && last.status != 0 {
+            let status = site.run(&["status"], None).await?.printed;
+            if !status.contains("api") {
+                return Err(format!("`status` does not name `api`\n{printed}{status}"));
+            }
+        }
         let history = history.lock().unwrap();
         let outcome = if self.is_harmless {
             self.judge_harmless(&site, &last, limit)
@@ -173,10 +209,8 @@ impl Trial {
         } else {
             BREAKING_SETTINGS
         };
-        config.replace(
-            "role: worker",
-            &format!("role: worker, mcrConfig: {settings}"),
-        )
+        let role = format!("role: {}", working_role(site));
+        config.replace(&role, &format!("{role}, mcrConfig: {settings}"))
     }
 
     fn command(&self, only: &str) -> String {
@@ -190,27 +224,65 @@ impl Trial {
         }
     }
 
+    /// Checks the availability during a run that has just ended, and its exit status.
+    fn judge_run(&self, site: &Site, history: &mut History, ran: &Trace) -> Result<(), String> {
+        let drained_for = std::mem::take(&mut history.drained_for);
+        if !self.is_harmless && self.stack.crashes_late {
+            return Ok(());
+        }
+        for (client, _, nodes) in self.stack.clients() {
+            if let Some(duration) = drained_for.get(client)
+                && nodes.len() > 1
+                && !announces_outage(ran, client)
+            {
+                return Err(format!(
+                    "a drain has left `{client}` without a replica for {duration:?}"
+                ));
+            }
+        }
+        let failures = history.failures(site).into_iter().flatten();
+        let during: BTreeSet<_> = failures
+            .filter_map(|at| history.maintained_at(at))
+            .collect();
+        let must_fail = during.len() > 1 || history.broken.len() == self.workers;
+        if must_fail && ran.status != 1 {
+            return Err(format!(
+                "the run has exited with {}, although `api` has failed during the maintenance of {during:?}",
+                ran.status
+            ));
+        }
+        Ok(())
+    }
+
     fn judge_harmless(
         &self,
         site: &Site,
         last: &Trace,
         limit: Option<Limit>,
-    ) -> Result<String, String> {
+    ) -> Result<Outcome, String> {
         for (name, _, nodes) in self.stack.clients() {
             if self.stack.answering(site, name).len() < nodes.len() {
                 return Err(format!("`{name}` has not recovered"));
             }
         }
         if last.status == 0 {
-            return Ok("a harmless change finished".to_owned());
+            return Ok(Outcome::Finished);
         }
         let is_ordinary =
             self.workers >= 3 && self.stack.api.len() == self.workers && self.stack.web.is_empty();
-        if is_ordinary && self.concurrency == 1 && !self.is_split {
+        // The swarm avoids the nodes on which replicas have failed, so they can gather on the last one. Only a
+        // drain moves one of them back as a test.
+        let has_failed = |worker: &&str| {
+            site.fleet
+                .world(|world| world.engine(site.id(worker)).failures.contains_key("api"))
+        };
+        let may_gather = self.rollout == Rollout::Restart
+            && workers(site).into_iter().filter(has_failed).count() >= self.workers - 1;
+        if is_ordinary && !may_gather && self.concurrency == 1 && !self.is_split {
             return Err("a harmless change has stopped on an ordinary cluster".to_owned());
         }
         let limit = limit.ok_or("a harmless change has stopped")?;
-        Ok(format!("a harmless change stopped: {limit:?}"))
+        Ok(Outcome::Stopped(limit))
     }
 
     /// Returns the limit that explains a stop. Call this at once, while the replicas are where the run saw them.
@@ -220,7 +292,7 @@ impl Trial {
                 .to_string()
                 .contains("cannot tell")
         })?;
-        let host = failed["failure"]["host"].as_str()?;
+        let host = failed["failure"]["host"].as_str().unwrap_or_default();
         let message = failed["failure"]["message"].as_str()?;
         let is_subject = |name| message.contains(&format!("{name}` works with the change"));
         let (client, ..) = self.stack.clients().find(|(name, ..)| is_subject(*name))?;
@@ -250,9 +322,19 @@ impl Trial {
         site: &Site,
         history: &History,
         printed: &str,
-    ) -> Result<String, String> {
+    ) -> Result<Outcome, String> {
         let further = self.further_hosts(site, history);
-        if further.len() > 1 {
+        let follows_outage = |worker: &&str| {
+            history
+                .first_outage
+                .is_some_and(|at| at < history.downtimes[*worker].0)
+        };
+        // A drained host returns empty, so it tests nothing if the swarm keeps avoiding the changed hosts.
+        let starts = || further.iter().map(|worker| history.downtimes[*worker].0);
+        let is_between = |at: &Duration| starts().min() < Some(*at) && Some(*at) < starts().max();
+        let was_tested = self.rollout == Rollout::Restart
+            || history.failures(site).iter().flatten().any(is_between);
+        if further.len() > 1 && was_tested || !further.iter().all(follows_outage) {
             return Err(format!(
                 "the change has reached {further:?} after `api` had failed"
             ));
@@ -265,15 +347,12 @@ impl Trial {
                 && printed.contains("to move the pod back");
         // No run can see these coming, but it must not continue once it has seen failures.
         let is_unforeseeable = self.stack.crashes_late
+            || self.workers == 1
             || self.rollout == Rollout::Restart && self.stack.api.len() == 1;
         if !(is_left || is_unforeseeable && further.is_empty()) {
             return Err("no replica of `api` is left".to_owned());
         }
-        Ok(format!(
-            "a breaking change reached {} of {} workers",
-            history.broken.len(),
-            self.workers
-        ))
+        Ok(Outcome::Contained)
     }
 
     /// Counts the replicas of `api` that answer on a host that is not broken.
@@ -286,19 +365,15 @@ impl Trial {
     /// Returns the workers that have got the change, although the service `api` had already failed twice on a
     /// broken one when their downtime began. Pods stay on their node, so the judge covers them.
     fn further_hosts(&self, site: &Site, history: &History) -> Vec<&'static str> {
-        let second_failure = |(worker, since): (&&str, &Duration)| {
-            site.fleet.world(|world| {
-                let failures = world.engine(site.id(worker)).failures.get("api")?;
-                failures.iter().copied().filter(|at| at >= since).nth(1)
-            })
-        };
-        let Some(evidence) = history.broken.iter().filter_map(second_failure).min() else {
+        let failures = history.failures(site);
+        let Some(&evidence) = failures.iter().filter_map(|times| times.get(1)).min() else {
             return Vec::new();
         };
-        // A run for one host cannot choose a host that tests the change.
+        // A run for one host cannot choose a host that tests the change, and managers keep their order.
+        let can_choose = !self.is_split && working_role(site) == "worker";
         let is_further = |worker: &&str| {
             let (start, had_replica) = history.downtimes[*worker];
-            start > evidence + NOTICE && (had_replica || !self.is_split)
+            start > evidence + NOTICE && (had_replica || can_choose)
         };
         history.broken.keys().copied().filter(is_further).collect()
     }
@@ -314,43 +389,13 @@ fn hosts_with(ran: &Trace, effect: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Keeps adding to the history.
-async fn follow(site: Site, stack: Stack, history: Arc<Mutex<History>>) {
-    let mut lacking = BTreeSet::new();
-    let mut holders = Vec::new();
-    loop {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        let now = site.fleet.elapsed();
-        let mut history = history.lock().unwrap();
-        let replicas = stack.answering(&site, "api");
-        if replicas.len() == stack.api.len() {
-            holders = replicas;
-        }
-        for worker in workers(&site) {
-            if is_broken(&site.fleet, site.id(worker)) {
-                history.broken.entry(worker).or_insert(now);
-            }
-            if history.broken.contains_key(worker) || is_drained(&site, worker) {
-                let had_replica = holders.iter().any(|one| one == worker);
-                history
-                    .downtimes
-                    .entry(worker)
-                    .or_insert((now, had_replica));
-            }
-        }
-        for (client, dependency, _) in stack.clients() {
-            if !stack.answering(&site, dependency).is_empty() {
-                lacking.remove(client);
-            } else if lacking.insert(client) {
-                *history.outages.entry(client).or_default() += 1;
-            }
-        }
-    }
-}
-
-fn is_drained(site: &Site, worker: &str) -> bool {
-    site.fleet.world(|world| {
-        let mut nodes = world.swarm(0).nodes.values();
-        nodes.any(|node| node.host_name == worker && node.availability == Availability::Drain)
+/// Returns whether an `Outage:` line of a plan names a client.
+fn announces_outage(ran: &Trace, client: &str) -> bool {
+    let is_outage = |risk: &serde_json::Value| {
+        risk["id"] == "outage" && risk["workload"].to_string().contains(client)
+    };
+    ran.events().any(|event| {
+        let risks = event["plan"]["risks"].as_array();
+        risks.is_some_and(|risks| risks.iter().any(is_outage))
     })
 }

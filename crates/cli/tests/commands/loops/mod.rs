@@ -100,20 +100,21 @@ fn whatever_is_repeated_no_further_replica_is_lost() {
 #[test]
 #[ignore = "slow"]
 fn whatever_depends_on_a_database_only_bad_changes_stop() {
-    run_trials(dependencies::run);
+    dependencies::check_share(&run_trials(dependencies::run));
 }
 
-fn run_trials(trial: fn(u64) -> Result<(), String>) {
-    let failures = in_parallel(seeds().collect(), |seed| {
+/// Returns the outcomes of all seeds, in any order.
+fn run_trials<T: Send>(trial: fn(u64) -> Result<T, String>) -> Vec<T> {
+    let results = in_parallel(seeds().collect(), |seed| {
         // A panic must not hide its seed, or the failures of the other seeds.
-        let why = catch_unwind(|| trial(seed))
+        catch_unwind(|| trial(seed))
             .unwrap_or_else(|_| Err("the trial panicked; its message is above".to_owned()))
-            .err()?;
-        Some(format!(
-            "seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"
-        ))
+            .map_err(|why| format!("seed {seed}: {why}\nagain: ./dev simulate --seed {seed}"))
     });
-    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    let failures: Vec<&str> = results
+        .iter()
+        .filter_map(|result| Some(result.as_ref().err()?.as_str()))
+        .collect();
     assert!(
         failures.is_empty(),
         "{} of {} trials failed:\n\n{}",
@@ -121,6 +122,7 @@ fn run_trials(trial: fn(u64) -> Result<(), String>) {
         seeds().count(),
         failures.join("\n\n")
     );
+    results.into_iter().flatten().collect()
 }
 
 /// Processes the items on all processors, and returns the results in any order.

@@ -212,10 +212,21 @@ pub(crate) fn is_broken(fleet: &Fleet, host: HostId) -> bool {
     })
 }
 
+/// Returns the hosts that run the workloads: the workers, or the managers if there are none.
 pub(crate) fn workers(site: &Site) -> Vec<&'static str> {
+    let initial = &working_role(site)[..1];
     site.hosts
         .keys()
         .copied()
-        .filter(|name| name.starts_with('w'))
+        .filter(|name| name.starts_with(initial))
         .collect()
+}
+
+/// Returns the role of [`workers`].
+pub(crate) fn working_role(site: &Site) -> &'static str {
+    if site.hosts.keys().any(|name| name.starts_with('w')) {
+        "worker"
+    } else {
+        "manager"
+    }
 }

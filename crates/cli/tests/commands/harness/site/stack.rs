@@ -9,10 +9,10 @@ use fleet::daemon::clock::enter;
 use fleet::daemon::mke::kubernetes::{Breakage, Kind, Workload};
 use fleet::engine::container::Status;
 use fleet::files::Credentials;
-use rehearsal::judge::SERVES;
+use rehearsal::judge::{NEEDS, SERVES};
 
 use super::Site;
-use super::fragile::{LATE, WORKS, break_nodes_with_hosts, workers};
+use super::fragile::{LATE, WORKS, break_nodes_with_hosts, workers, working_role};
 use super::in_use::serving;
 
 /// How long a client with a health check takes to become ready.
@@ -29,6 +29,10 @@ pub(crate) struct Stack {
     pub(crate) web: Vec<&'static str>,
     /// The workers of services with one replica, on which nothing depends.
     pub(crate) unrelated: Vec<&'static str>,
+    /// Whether each worker has a standalone container of the same name, on which nothing depends.
+    pub(crate) has_agents: bool,
+    /// Whether a service keeps completing and starting again.
+    pub(crate) has_periodic_job: bool,
     pub(crate) clients_are_pods: bool,
     pub(crate) clients_are_slow: bool,
     /// Whether `api` works for some seconds on a broken host.
@@ -57,6 +61,8 @@ impl Stack {
             api: api.to_vec(),
             web: Vec::new(),
             unrelated: Vec::new(),
+            has_agents: false,
+            has_periodic_job: false,
             clients_are_pods: false,
             clients_are_slow: false,
             crashes_late: false,
@@ -76,9 +82,25 @@ impl Stack {
         for (number, worker) in self.unrelated.iter().enumerate() {
             create(site, &format!("tool{number}"), &[worker], "nginx").await;
         }
+        if self.has_agents {
+            for worker in workers(site) {
+                site.on(
+                    worker,
+                    "docker run --detach --name exporter --restart always nginx",
+                )
+                .await;
+            }
+        }
+        if self.has_periodic_job {
+            let role = working_role(site);
+            let script = format!(
+                "docker service create --detach --name tidy --constraint node.role=={role} busybox sleep 25; sleep 100"
+            );
+            site.on("m1", &script).await;
+        }
         for (name, dependency, nodes) in self.clients() {
             if self.clients_are_pods {
-                self.run_pods(site, name, nodes);
+                self.run_pods(site, name, dependency, nodes);
             } else {
                 create(site, name, nodes, &self.program(name, dependency)).await;
             }
@@ -100,7 +122,7 @@ impl Stack {
 
     /// Returns the worker of each replica that answers.
     pub(crate) fn answering(&self, site: &Site, name: &str) -> Vec<String> {
-        if name != "db" && self.clients_are_pods {
+        if self.clients_are_pods && self.clients().any(|(client, ..)| client == name) {
             let pods = site.fleet.kubernetes(site.id("m1"), |kubernetes| {
                 kubernetes.pods_of(
                     kubernetes
@@ -138,7 +160,8 @@ impl Stack {
     }
 
     fn program(&self, name: &str, dependency: &str) -> String {
-        let mut flags = "--mount type=bind,src=/etc,dst=/host".to_owned();
+        let mut flags =
+            format!("--label {NEEDS}={dependency} --mount type=bind,src=/etc,dst=/host");
         if self.clients_are_slow {
             flags += &health_check(SLOW);
         }
@@ -152,7 +175,7 @@ impl Stack {
         format!("{flags} busybox sh -c '{script} trap \"exit 0\" TERM; sleep 10000000 & wait'")
     }
 
-    fn run_pods(&self, site: &Site, name: &str, nodes: &[&str]) {
+    fn run_pods(&self, site: &Site, name: &str, dependency: &str, nodes: &[&str]) {
         let mut workload = serving(Workload {
             replicas: nodes.len(),
             nodes: nodes.iter().map(ToString::to_string).collect(),
@@ -165,6 +188,9 @@ impl Stack {
         workload
             .labels
             .insert("pod-template-hash".to_owned(), name.to_owned());
+        workload
+            .labels
+            .insert(NEEDS.to_owned(), dependency.to_owned());
         if self.clients_are_slow {
             workload.starts_in = SLOW;
         }
@@ -219,10 +245,11 @@ fn report(site: &Site, client: &str, dependency: &str, is_up: bool) {
 async fn create(site: &Site, name: &str, nodes: &[&str], rest: &str) {
     let others =
         Vec::from_iter(workers(site).into_iter().filter(|one| !nodes.contains(one))).join(" ");
+    let role = working_role(site);
     let script = format!(
         "set -e; others() {{ for node in {others}; do docker node update --availability $1 $node; done; }}
          others pause
-         docker service create --quiet --name {name} --label {SERVES} --replicas {} --constraint node.role==worker {rest}
+         docker service create --quiet --name {name} --label {SERVES} --replicas {} --constraint node.role=={role} {rest}
          others active",
         nodes.len()
     );
