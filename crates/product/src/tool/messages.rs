@@ -27,6 +27,9 @@ pub(crate) const NO_SUCH_CONTAINER: &str = "No such container";
 /// The start of the error of a task whose program the engine could not start.
 pub(crate) const CONTAINER_NOT_STARTED: &str = "starting container failed";
 
+/// Parts of the errors of a task whose registry or log collector does not answer.
+pub(crate) const LACKS_SERVER: [&str; 2] = ["No such image", "failed to initialize logging driver"];
+
 /// The journal lines that explain why the engine has failed to start.
 pub(crate) const START_ERRORS: &[&str] = &["unable to configure", "failed to start daemon"];
 

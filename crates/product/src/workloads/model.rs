@@ -99,7 +99,7 @@ pub(crate) struct Exit {
     pub(crate) lifetime: Option<Duration>,
     /// Whether it was an hour or more ago.
     pub(crate) is_old: bool,
-    /// Whether the engine could not start it, for example without its image or a mount.
+    /// Whether the engine could not start it for a reason on its own host, such as a missing mount.
     pub(crate) is_rejected: bool,
 }
 

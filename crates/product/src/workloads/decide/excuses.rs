@@ -27,7 +27,7 @@ impl Ledger {
         exit: &Exit,
         time: Instant,
     ) -> Option<Excuse> {
-        // No dependency explains a missing image or mount.
+        // No dependency explains a missing mount.
         if exit.is_rejected {
             return None;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::tool::messages::{CONTAINER_NOT_STARTED, NO_SUCH_CONTAINER};
+use crate::tool::messages::{CONTAINER_NOT_STARTED, LACKS_SERVER, NO_SUCH_CONTAINER};
 use crate::workloads::model::{Exit, Pattern};
 
 /// How many crashes in a row make a loop. By default, the swarm keeps five tasks of each slot.
@@ -56,7 +56,7 @@ impl History {
             error: task.has_failed().then(|| task.error.clone()),
             lifetime: if index == 0 { self.lifetime() } else { None },
             is_old: task.age.is_none(),
-            is_rejected: task.state == "Rejected" || task.error.starts_with(CONTAINER_NOT_STARTED),
+            is_rejected: task.is_rejected_by_host(),
         };
         let has_exited =
             |task: &EndedTask| task.has_completed() || task.has_failed() && !task.was_lost();
@@ -125,6 +125,12 @@ impl EndedTask {
 
     pub(crate) fn has_failed(&self) -> bool {
         matches!(self.state.as_str(), "Failed" | "Rejected")
+    }
+
+    fn is_rejected_by_host(&self) -> bool {
+        // Registries and log collectors are often services themselves.
+        let lacks_server = LACKS_SERVER.iter().any(|text| self.error.contains(text));
+        !lacks_server && (self.state == "Rejected" || self.error.starts_with(CONTAINER_NOT_STARTED))
     }
 
     fn has_crashed(&self) -> bool {
@@ -196,6 +202,38 @@ mod tests {
                 history.periodic_since().is_some(),
                 is_periodic,
                 "{state}: {error}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_missing_image_or_log_collector_may_be_the_outage_of_another_service() {
+        for (state, error, is_rejected) in [
+            ("Rejected", "No such image: registry:5000/app:1", false),
+            (
+                "Failed",
+                "starting container failed: failed to initialize logging driver: refused",
+                false,
+            ),
+            ("Rejected", "invalid mount config for type \"bind\"", true),
+            (
+                "Failed",
+                "starting container failed: OCI runtime create failed",
+                true,
+            ),
+        ] {
+            let task = EndedTask {
+                id: String::new(),
+                node: String::new(),
+                state: state.to_owned(),
+                age: None,
+                error: error.to_owned(),
+            };
+
+            assert_eq!(
+                History(vec![task]).exits()[0].is_rejected,
+                is_rejected,
+                "{error}"
             );
         }
     }
