@@ -19,6 +19,19 @@ use crate::workloads::text::MAX_NAMED;
 const STARTUP: Duration = Duration::from_mins(2);
 
 impl Ledger {
+    /// Notes that a node runs a standalone container.
+    pub(crate) fn note_container(&mut self, node: &NodeId, key: WorkloadKey) {
+        self.containers.entry(key).or_default().insert(node.clone());
+    }
+
+    /// Returns whether a container runs on several nodes. Such an agent stops in every downtime, so it would
+    /// excuse every failure.
+    pub(super) fn is_agent(&self, key: &WorkloadKey) -> bool {
+        self.containers
+            .get(key)
+            .is_some_and(|nodes| nodes.len() > 1)
+    }
+
     /// Returns the outage that may explain a new failure of a workload. That outage then explains its further
     /// failures, too, until the workload is back.
     pub(super) fn excuse(

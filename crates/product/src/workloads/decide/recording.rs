@@ -149,6 +149,10 @@ impl Ledger {
     fn adjust(&mut self, node: &NodeId, mut entry: Entry) -> Option<Entry> {
         let key = entry.workload().key();
         self.stopped.extend(entry.replicas.iter().cloned());
+        if entry.kind.source() == Source::Engine {
+            self.note_container(node, key.clone());
+            entry.is_last &= !self.is_agent(&key);
+        }
         let others = self
             .nodes
             .values()

@@ -10,8 +10,8 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::time::Instant;
 
 use super::poller::{self, Poller, Wanted};
-use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
+use super::{agents, recovery};
 use crate::kubernetes::Kubernetes;
 use crate::run::{ClusterDomain, Hosts, has_pending_hooks};
 use crate::swarm::node::Node;
@@ -253,6 +253,9 @@ impl AdmissionRequest {
         has_settled: bool,
     ) -> Attempt {
         let (node_ref, mut own, listed) = self.read_node(cx).await?;
+        if own.values().any(|one| one.kind.source() == Source::Engine) {
+            Box::pin(agents::survey(cx, &self.state, self.host)).await;
+        }
         let mut known = Workloads::new();
         pods::merge(&mut known, own.values());
         own.retain(|_, one| one.kind.is_local());

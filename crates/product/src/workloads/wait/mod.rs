@@ -6,6 +6,7 @@
 //! | `state` | what the hosts of a run share; loads and saves the records |
 //! | `poller` | reads the workloads of some entries |
 //! | `recovery` | waits for entries to close, and applies the drain policy |
+//! | `agents` | finds the containers that run on several nodes |
 //! | `admit` | waits until a node may go down |
 //! | `downtime` | the steps of one host |
 //! | `all_workers` | the step that restarts all workers together |
@@ -13,6 +14,7 @@
 //! | `conclusion` | the end of a run |
 
 mod admit;
+mod agents;
 pub(crate) mod all_workers;
 pub(crate) mod conclusion;
 pub(crate) mod downtime;

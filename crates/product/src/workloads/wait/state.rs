@@ -31,6 +31,7 @@ pub(crate) struct State {
     /// Never lock the ledger while this is locked.
     session: Mutex<Session>,
     pub(crate) observer: Observer,
+    pub(super) agent_survey: tokio::sync::OnceCell<()>,
 }
 
 /// What a run needs for its I/O.
