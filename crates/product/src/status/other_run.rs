@@ -8,11 +8,12 @@ use crate::run::Hosts;
 use crate::run::lock::holder;
 
 /// The warnings that a healthy rollout causes.
-const EXPECTED: [CheckId; 4] = [
+const EXPECTED: [CheckId; 5] = [
     CheckId::NodeInactive,
     CheckId::PendingHooks,
     CheckId::UnfinishedDowntime,
     CheckId::MissingReplicas,
+    CheckId::WorkloadUnproven,
 ];
 
 /// Replaces the hints of the problems so far that the run can have caused.

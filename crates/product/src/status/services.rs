@@ -1,4 +1,4 @@
-//! Warns of services that lack replicas, and of unfinished downtimes.
+//! Warns of services that lack replicas or are in doubt, and of unfinished downtimes.
 //! They do not make the cluster itself unhealthy.
 
 use config::Suggest;
@@ -46,6 +46,10 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
             Some(node),
             CheckId::UnfinishedDowntime.warning(None, message, hint),
         );
+    }
+    if let Some(unproven) = &found.unproven {
+        let hint = unproven.hint.as_deref().unwrap_or_default();
+        problems.push(CheckId::WorkloadUnproven.warning(None, &unproven.message, hint));
     }
     if !found.lacking.is_empty() {
         let message = format!(

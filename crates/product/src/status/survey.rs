@@ -67,6 +67,7 @@ impl Survey {
             served: BTreeMap::new(),
             login: None,
             services: Some(Ok(Shortages {
+                unproven: None,
                 lacking,
                 unfinished,
             })),

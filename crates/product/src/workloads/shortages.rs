@@ -6,11 +6,11 @@ use phase::Failure;
 use rig::Host;
 use tokio::time::Instant;
 
-use crate::facts::Availability;
+use crate::facts::{Availability, LABEL_DOWNTIME};
 use crate::run::{Hosts, Run};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
-use crate::workloads::decide::record::{Entry, has_open_record};
+use crate::workloads::decide::record::Entry;
 use crate::workloads::decide::shortfall;
 use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
@@ -23,6 +23,8 @@ pub(crate) struct Shortages {
     /// The services that run fewer tasks than they should, as `web (1/2)`.
     pub(crate) lacking: Vec<String>,
     pub(crate) unfinished: Vec<Unfinished>,
+    /// Describes the other services that are in doubt.
+    pub(crate) unproven: Option<Failure>,
 }
 
 /// A node with an open record.
@@ -48,7 +50,10 @@ pub(crate) struct Listing {
 }
 
 pub(crate) async fn read(manager: &Host, nodes: &Nodes) -> Result<Listing, Failure> {
-    let detail = if nodes.values().any(has_open_record) {
+    let detail = if nodes
+        .values()
+        .any(|node| node.labels.contains_key(LABEL_DOWNTIME))
+    {
         Detail::Specs
     } else {
         Detail::Incomplete
@@ -69,6 +74,7 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
     ledger.set_timeout(run.drain_timeout());
     ledger.load(nodes);
     name_hosts(&mut ledger, hosts);
+    ledger.drop_needless_doubts(&found.workloads, run);
     let open = ledger.select(|_, _, _| true);
     let mut lacking = Vec::new();
     for service in found.workloads.values() {
@@ -84,9 +90,21 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
         unread: Failure::new("it was not read"),
     };
     let findings = ledger.judge(&open, &evidence, Instant::now());
+    let unfinished = unfinished(&ledger, &findings, nodes);
+    let unproven: Vec<_> = ledger
+        .describe_unproven(&found.workloads)
+        .into_iter()
+        .map(|(_, service)| service)
+        .filter(|service| {
+            unfinished
+                .iter()
+                .all(|node| !node.workloads.contains(&service.name))
+        })
+        .collect();
     Shortages {
         lacking,
-        unfinished: unfinished(&ledger, &findings, nodes),
+        unfinished,
+        unproven: (!unproven.is_empty()).then(|| shortfall::untested(&unproven)),
     }
 }
 

@@ -9,7 +9,7 @@ use phase::Failure;
 use super::disruption::{Interruption, Outage};
 use super::ledger::{Ledger, NodeEntry};
 use super::node_status::NodeDown;
-use super::proof::{Doubts, downtimes};
+use super::proof::{Doubts, FAILED_TWICE, Trust, downtimes};
 use super::record::Entry;
 use super::shortfall::{self, offer_override};
 use super::verdict::{Verdict, has_outlived};
@@ -339,16 +339,14 @@ impl Candidate<'_> {
                 [now.stable_name()],
             ))))
         };
-        // If each node has a single replica of something, a bad change would be excused on all of them.
-        let downtimes = downtimes(doubts);
-        if downtimes.len() > 1 {
-            return refuse("replicas have failed in two downtimes");
+        if ledger.trust(now) == Trust::DoubtedTwice {
+            return refuse(FAILED_TWICE);
         }
         // A bad change would leave no node on which the service works. A drain finds that out while the node
         // is unchanged, but one that has already failed to do so would only repeat its outage.
         let drain_tests = has_replica
             && node.interruption == Interruption::Drain
-            && !downtimes.contains(node.id());
+            && !downtimes(doubts).contains(node.id());
         if !drain_tests && !ledger.has_safe_place(node, now, input.presence) {
             return refuse("no other node is known to work");
         }

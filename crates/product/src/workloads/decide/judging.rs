@@ -165,7 +165,9 @@ impl Ledger {
                 .entry(key.clone())
                 .or_insert((node.clone(), entry));
         }
-        self.retain_doubts(|_, other| other != key);
+        for node_entry in self.nodes.values_mut() {
+            node_entry.record.inconclusive.remove(key);
+        }
     }
 
     pub(crate) fn waived(&self) -> Vec<(NodeId, Entry)> {

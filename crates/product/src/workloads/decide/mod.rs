@@ -40,7 +40,7 @@ pub(crate) mod ledger;
 pub(crate) mod moves;
 mod names;
 mod node_status;
-mod proof;
+pub(crate) mod proof;
 pub(crate) mod record;
 mod recording;
 pub(crate) mod shortfall;

@@ -10,7 +10,7 @@ use super::disruption::{Interruption, Outage};
 use super::findings::{Evidence, Findings};
 use super::ledger::Ledger;
 use super::node_status::NodeDown;
-use super::proof::downtimes;
+use super::proof::{Trust, downtimes};
 use super::record::REPEATED;
 use super::shortfall::Shortfall;
 use super::verdict::{SETTLE_TIME, has_outlived};
@@ -199,12 +199,15 @@ impl Moves {
             && ledger.failing(id).is_empty()
             && !ledger.is_excused(id);
         // This drain may be the only test of an unproven service, so all its replicas must have a result.
-        let doubts = ledger.doubts(now);
-        let has_result = doubts.is_empty()
-            || targets.iter().all(|slot| slot.uptime >= SETTLE_TIME)
-                && ledger.pending_proof(now).is_none()
-                && !ledger.fails_conclusively(id)
-                && downtimes(&doubts).len() == 1;
+        let has_result = match ledger.trust(now) {
+            Trust::Trusted => true,
+            Trust::DoubtedOnce => {
+                targets.iter().all(|slot| slot.uptime >= SETTLE_TIME)
+                    && ledger.pending_proof(now).is_none()
+                    && !ledger.fails_conclusively(id)
+            }
+            Trust::DoubtedTwice => false,
+        };
         if has_finished || has_no_room || has_result && ledger.working_replacements(before, now) > 0
         {
             return true;

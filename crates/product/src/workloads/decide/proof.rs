@@ -12,6 +12,7 @@ use super::node_status::NodeDown;
 use super::record::Entry;
 use super::shortfall::{Doubt, Shortfall};
 use super::verdict::{SETTLE_TIME, has_lasted};
+use crate::run::Run;
 use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::model::{Exit, Presence, Slot, Workload, Workloads};
 
@@ -19,10 +20,49 @@ use crate::workloads::model::{Exit, Presence, Slot, Workload, Workloads};
 /// dependency, so their lifetime does not show when the change would have made them crash.
 const MIN_PROOF: Duration = Duration::from_secs(60);
 
+pub(crate) const FAILED_TWICE: &str = "replicas have failed during the maintenance of two hosts";
+
 /// The entries of one workload that need a proof, each with its node.
 pub(super) type Doubts<'a> = Vec<(&'a NodeEntry, &'a Entry)>;
 
+/// What inconclusive failures leave open about a service. Admission, drains, the exit status and `status` all read this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// It has had no such failures, or it is proven.
+    Trusted,
+    /// It has failed in one downtime. The next host may test the change.
+    DoubtedOnce,
+    /// It has failed in several. If each node has a single replica of something, a bad change would be excused on
+    /// all of them, so the run fails without a proof.
+    DoubtedTwice,
+}
+
+impl Trust {
+    fn of(doubts: &Doubts<'_>) -> Self {
+        match downtimes(doubts).len() {
+            0 => Self::Trusted,
+            1 => Self::DoubtedOnce,
+            _ => Self::DoubtedTwice,
+        }
+    }
+}
+
 impl Ledger {
+    pub(super) fn trust(&self, now: &Workload) -> Trust {
+        Trust::of(&self.doubts(now))
+    }
+
+    /// Returns whether the records alone show a service that is doubted twice. It may have a proof by now.
+    pub(crate) fn has_repeated_doubts(&self) -> bool {
+        self.excused.iter().any(|key| {
+            let stored = self
+                .nodes
+                .values()
+                .filter_map(|one| Some((one, one.record.inconclusive.get(key)?)));
+            Trust::of(&stored.collect()) == Trust::DoubtedTwice
+        })
+    }
+
     /// Returns the inconclusive entries of a workload for which `now` shows no proof.
     pub(super) fn doubts(&self, now: &Workload) -> Doubts<'_> {
         let key = now.key();
@@ -52,7 +92,7 @@ impl Ledger {
     }
 
     /// Returns how long a replica must stay ready, if one is about to become a proof.
-    pub(super) fn pending_proof(&self, now: &Workload) -> Option<Duration> {
+    pub(crate) fn pending_proof(&self, now: &Workload) -> Option<Duration> {
         let pending = self.doubts(now).into_iter().filter(|(node_entry, _)| {
             now.slots
                 .values()
@@ -97,13 +137,21 @@ impl Ledger {
         }
     }
 
-    /// Forgets the inconclusive entries of the workloads that no longer need protection.
-    pub(crate) fn retain_doubts(&mut self, is_protected: impl Fn(&NodeId, &WorkloadKey) -> bool) {
+    /// Forgets the inconclusive entries that no longer matter. If a constraint now excludes the node, no test
+    /// could place a replica there.
+    pub(crate) fn drop_needless_doubts(&mut self, services: &Workloads, run: &Run) {
         for (node, node_entry) in &mut self.nodes {
+            let listed = self.listed.get(node.as_ref());
+            let needs_node = |service: &Workload| {
+                let both = service.spec.as_ref().zip(listed);
+                let is_excluded =
+                    both.is_some_and(|(spec, listed)| spec.excludes(node.as_ref(), listed));
+                service.desired > 0 && !service.is_ignored(run) && !is_excluded
+            };
             node_entry
                 .record
                 .inconclusive
-                .retain(|key, _| is_protected(node, key));
+                .retain(|key, _| services.get(key).is_some_and(needs_node));
         }
     }
 
@@ -199,9 +247,9 @@ impl Ledger {
     }
 
     /// Describes these services.
-    pub(crate) fn describe_unproven(&self, services: &Workloads) -> Vec<Shortfall> {
+    pub(crate) fn describe_unproven(&self, services: &Workloads) -> Vec<(Trust, Shortfall)> {
         self.unproven(services)
-            .map(|(now, doubts)| self.describe_doubts(&doubts).about(now))
+            .map(|(now, doubts)| (Trust::of(&doubts), self.describe_doubts(&doubts).about(now)))
             .collect()
     }
 

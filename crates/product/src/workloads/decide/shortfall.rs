@@ -365,6 +365,11 @@ pub(crate) fn failure(title: &str, shortfalls: &[Shortfall]) -> Failure {
     CheckId::WorkloadDown.failure(failure.hint(list(hints.iter(), "; ")))
 }
 
+/// Returns the text of the warning about services that are in doubt.
+pub(crate) fn untested(shortfalls: &[Shortfall]) -> Failure {
+    failure("the change is not tested yet", shortfalls)
+}
+
 /// Adds the override for these workloads to the hint of a failure that holds up the run.
 pub(crate) fn offer_override<'n>(
     mut failure: Failure,

@@ -106,12 +106,7 @@ pub(crate) async fn announce(
             state.observer.specify(&mut found);
             let mut ledger = state.ledger();
             ledger.observe(&mut found.workloads, None, Instant::now());
-            ledger.retain_doubts(|node, key| {
-                found
-                    .workloads
-                    .get(key)
-                    .is_some_and(|one| needs_node(hosts, one, node))
-            });
+            ledger.drop_needless_doubts(&found.workloads, &cx.run);
             services::add(
                 &mut forecast,
                 &ledger,
@@ -148,18 +143,6 @@ pub(crate) async fn announce(
     Vec::from_iter(forecast.causes.into_iter().map(present))
         .into_iter()
         .collect()
-}
-
-/// Returns whether it still matters that a service works on a node. If a constraint now excludes the node,
-/// no test could place a replica there.
-fn needs_node(hosts: &Hosts, service: &Workload, node: &NodeId) -> bool {
-    let listed = hosts.cluster.nodes.get(node.as_ref());
-    let is_excluded = service
-        .spec
-        .as_ref()
-        .zip(listed)
-        .is_some_and(|(spec, listed)| spec.excludes(node.as_ref(), listed));
-    service.desired > 0 && !service.is_ignored(&hosts.run) && !is_excluded
 }
 
 /// Returns the running nodes that the plan takes down.

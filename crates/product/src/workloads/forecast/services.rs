@@ -65,7 +65,7 @@ pub(super) fn add(
         commanded: with(Interruption::Command),
     };
     forecast.note_incomplete(workloads);
-    for one in ledger.describe_unproven(workloads) {
+    for (_, one) in ledger.describe_unproven(workloads) {
         forecast.add(
             Cause::Unproven,
             &one.name,

@@ -6,17 +6,15 @@ use phase::{Context, Failure, HostId, StopReason};
 use tokio::time::{Instant, timeout};
 
 use super::poller::{Poller, Wanted};
-use super::recovery;
 use super::state::{READ_TIMEOUT, State, warn_unknown};
+use super::{recovery, unproven};
 use crate::check_id::CheckId;
 use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::workloads::decide::findings::Findings;
 use crate::workloads::decide::judging::Hold;
 use crate::workloads::decide::record::Record;
-use crate::workloads::decide::shortfall;
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::observer::Sources;
-use crate::workloads::read::services::{self, Detail};
 use crate::workloads::text::list;
 
 /// Waits for the workloads that an earlier run has stopped on a host, before its hooks.
@@ -67,30 +65,9 @@ pub(crate) async fn finish_all(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Re
         None,
     ))
     .await?;
-    Box::pin(warn_unproven(cx, state, leader)).await;
+    Box::pin(unproven::check(cx, state, leader)).await?;
     state.ledger().forget_closed();
     Ok(())
-}
-
-/// Warns of the services that the downtimes of this run have not proven. Their records stay on the nodes.
-async fn warn_unproven(cx: &Context<ClusterDomain>, state: &State, leader: HostId) {
-    if !state.ledger().has_doubts() || state.session().changed.is_empty() {
-        return;
-    }
-    let unproven = match services::read(cx, leader, Detail::Tasks).await {
-        Ok(found) => state.ledger().describe_unproven(&found.workloads),
-        Err(failure) => return warn_unknown(cx, None, "services", &failure),
-    };
-    if !unproven.is_empty() {
-        let Failure { message, hint, .. } =
-            shortfall::failure("the change is not tested yet", &unproven);
-        cx.warn_of(
-            CheckId::WorkloadUnproven.as_str(),
-            None,
-            message,
-            hint.as_deref(),
-        );
-    }
 }
 
 /// Stores the latest failures, and names the workloads that the run has not waited for, if they are

@@ -11,6 +11,7 @@
 //! | `downtime` | the steps of one host |
 //! | `all_workers` | the step that restarts all workers together |
 //! | `moves` | what a drain must wait for |
+//! | `unproven` | the services that are still in doubt after the last step |
 //! | `conclusion` | the end of a run |
 
 mod admit;
@@ -23,3 +24,4 @@ pub(crate) mod poller;
 mod recovery;
 pub(crate) mod start_containers;
 pub(crate) mod state;
+mod unproven;

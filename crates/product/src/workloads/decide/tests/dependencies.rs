@@ -122,7 +122,7 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
         ("a drain tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
         ("another downtime", |run| run.take_down("w4", "bad", MOVED), "w2", MOVED, "queued: w4 is changed alone"),
         ("a proof is under way", |_| (), "w2", "db=w1+y; w1+g, w2+b, w3+c", "recovering: the service `web` has not stayed ready for 60 s"),
-        ("a second downtime", second_outage, "w2", "db=w1+y; w2+f, w2+b, w4+i", "final: replicas have failed in two downtimes"),
+        ("a second downtime", second_outage, "w2", "db=w1+y; w2+f, w2+b, w4+i", "final: replicas have failed during the maintenance of two hosts"),
         ("the test goes first", |run| { plan(run, "w3"); run.has_settled = false }, "w4", MOVED, "unsettled: w3 is changed first"),
         ("the same node again", second_outage, "w1", "db=w1+y; w2+f, w2+b, w4+i", "admitted"),
     ];
