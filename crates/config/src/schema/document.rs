@@ -182,7 +182,7 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "drain",
             Kind::Word(&["upgrades", "always"]),
-            "`upgrades`: `apply` drains a worker for an upgrade or a removal. `always`: also for a \
+            "`upgrades`: `apply` drains a node for an upgrade or a removal. `always`: also for a \
              restart with new settings",
         )
         .value("upgrades")
@@ -190,7 +190,7 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "drainTimeout",
             Kind::Duration,
-            "timeout for draining a worker, and for the workloads that have moved (`--drain-timeout`)",
+            "timeout for draining a node, and for the workloads that have moved (`--drain-timeout`)",
         )
         .value("10m")
         .example("30m"),

@@ -10,12 +10,12 @@ use phase::{Finding, Hop, Known};
 use crate::check_id::CheckId;
 use crate::commands::lists::first_plan;
 use crate::engine::versions::is_upgraded;
-use crate::facts::{Facts, LABEL_DRAINED};
+use crate::facts::Facts;
 use crate::mke::upgrade_mke;
 use crate::mke::worker_upgrade::WorkerUpgrade;
 use crate::msr;
 use crate::run::{ApplyJob, ClusterDomain, Hosts, Job, Run};
-use crate::swarm::node_changes::chosen_availability;
+use crate::swarm::node_changes::predict_return;
 use crate::swarm::unlisted_nodes::orphans;
 use crate::swarm::{label_nodes, record_cluster_name};
 use crate::tool::names::LABEL_HELD;
@@ -123,10 +123,7 @@ pub(crate) fn after_hop(hosts: &Hosts, predicted: &Facts) -> Facts {
     record_cluster_name::predict(hosts, &mut facts.nodes);
     for node in facts.nodes.values_mut() {
         node.labels.remove(LABEL_HELD);
-        if node.labels.contains_key(LABEL_DRAINED) {
-            node.availability = chosen_availability(node);
-            node.labels.remove(LABEL_DRAINED);
-        }
+        predict_return(node);
     }
     predict_returning_replicas(hosts, &mut facts);
     facts

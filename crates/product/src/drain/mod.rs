@@ -30,6 +30,7 @@ pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
 use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
+use crate::workloads::wait::canary;
 use crate::workloads::wait::moves::{self, Pace};
 
 /// Prints the tasks that still run on a node.
@@ -61,13 +62,15 @@ pub enum DrainScope {
 }
 
 impl Node {
-    /// Stops scheduling on the node, and marks it so that a later run can return it to service.
+    /// Stops scheduling on the node, and marks it so that a later run can return it to service. The swarm
+    /// then stops all tasks at once, so a service that runs only here moves one replica first.
     pub(crate) async fn cordon(
         &self,
         cx: &Context<ClusterDomain>,
         host: HostId,
         scope: DrainScope,
     ) -> Result<(), Failure> {
+        Box::pin(canary::test(cx, host, self)).await?;
         let change = match scope {
             DrainScope::Everything | DrainScope::Removal => Change::Drain,
             DrainScope::Pods => Change::Mark,

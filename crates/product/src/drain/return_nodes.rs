@@ -13,7 +13,7 @@ use crate::drain;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
-use crate::swarm::node_changes::chosen_availability;
+use crate::swarm::node_changes::predict_return;
 use crate::workloads::wait::start_containers;
 
 pub struct ReturnNodes;
@@ -82,8 +82,7 @@ impl Phase<ClusterDomain> for ReturnNodes {
         let nodes = &mut hosts[step.host].facts.nodes;
         for (id, _) in &step.change.nodes {
             if let Some(node) = nodes.get_mut(id) {
-                node.availability = chosen_availability(node);
-                node.labels.remove(LABEL_DRAINED);
+                predict_return(node);
             }
         }
     }

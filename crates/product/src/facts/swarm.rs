@@ -153,6 +153,9 @@ pub(crate) const SWARM_NOT_LISTED: &str = "cannot list the nodes and services of
 /// availability: `pause`, `drain`, or `true` for an active node.
 pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 
+/// Label of an active node that launchpad has paused before its drain. The node also has [`LABEL_DRAINED`].
+pub(crate) const LABEL_PAUSED: &str = "com.mirantis.launchpad.paused";
+
 /// Label of managers with the name of the cluster.
 pub(crate) const LABEL_CLUSTER: &str = "com.mirantis.launchpad.cluster";
 

@@ -144,7 +144,10 @@ fn state(
         return;
     }
     let (message, hint) = if node.labels.contains_key(LABEL_DRAINED) {
-        let message = "an unfinished `apply` or `roll` has drained the node";
+        let message = match node.availability {
+            Availability::Pause => "an unfinished `apply` or `roll` has paused the node",
+            _ => "an unfinished `apply` or `roll` has drained the node",
+        };
         (message, run_hint(run, Suggest::Plan))
     } else if node.is_manager() && node.availability == Availability::Drain && !run.has(Stack::Mke)
     {

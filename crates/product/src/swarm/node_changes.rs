@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability, LABEL_DRAINED};
+use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PAUSED};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::marker::Marker;
@@ -30,14 +30,24 @@ const FAILED: &str = "cannot change the node";
 /// Maximum number of ids in [`Marker::Pruned`], which every discovery reads.
 const MAX_PRUNED: usize = 50;
 
-/// Returns the availability that the administrator has chosen, disregarding a drain by launchpad.
+/// Returns the availability that the administrator has chosen, disregarding a drain or pause by launchpad.
 pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
     let label = node.labels.get(LABEL_DRAINED);
-    match label.filter(|_| node.availability == Availability::Drain) {
+    let is_paused =
+        node.availability == Availability::Pause && node.labels.contains_key(LABEL_PAUSED);
+    match label.filter(|_| is_paused || node.availability == Availability::Drain) {
         None => node.availability.clone(),
         Some(label) if label == "pause" => Availability::Pause,
         Some(label) if label == "drain" => Availability::Drain,
         Some(_) => Availability::Active,
+    }
+}
+
+/// Predicts the result of [`Change::Return`].
+pub(crate) fn predict_return(node: &mut facts::Node) {
+    node.availability = chosen_availability(node);
+    if node.labels.remove(LABEL_DRAINED).is_some() {
+        node.labels.remove(LABEL_PAUSED);
     }
 }
 
@@ -46,6 +56,8 @@ pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
 pub(crate) enum Change {
     /// Sets labels, and removes those without a value, in one update.
     Label(BTreeMap<String, Option<String>>),
+    /// Pauses an active node, and sets [`LABEL_PAUSED`] and [`LABEL_DRAINED`] in one update.
+    Pause,
     /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
     /// Sets only [`LABEL_DRAINED`], before pods are evicted.
@@ -78,36 +90,43 @@ impl Change {
         }
         let mark = labels.get(LABEL_DRAINED).cloned();
         let availability = before.get("Availability").and_then(Value::as_str);
+        // Any other availability has been restored already, or was set by an administrator.
+        let is_ours = mark.is_some()
+            && (availability == Some("drain")
+                || availability == Some("pause") && labels.get(LABEL_PAUSED).is_some());
         match self {
+            Self::Pause if availability != Some("active") => return false,
+            Self::Pause => {
+                labels[LABEL_DRAINED] = Value::from("true");
+                labels[LABEL_PAUSED] = Value::from("true");
+                spec.insert("Availability".to_owned(), Value::from("pause"));
+            }
             Self::Label(wanted) => {
                 for (key, value) in wanted {
                     match value {
                         Some(value) => labels[key] = Value::from(value.as_str()),
-                        None => drop(labels.as_object_mut().map(|labels| labels.remove(key))),
+                        None => remove(labels, key),
                     }
                 }
             }
             Self::Drain | Self::Mark => {
-                if mark.is_none() || availability != Some("drain") {
+                if !is_ours {
                     let inactive = availability.filter(|now| *now != "active");
                     labels[LABEL_DRAINED] = Value::from(inactive.unwrap_or("true"));
                 }
                 if matches!(self, Self::Drain) {
+                    remove(labels, LABEL_PAUSED);
                     spec.insert("Availability".to_owned(), Value::from("drain"));
                 }
             }
-            Self::Release => {
-                labels
-                    .as_object_mut()
-                    .map(|labels| labels.remove(LABEL_HELD));
-            }
+            Self::Release => remove(labels, LABEL_HELD),
             Self::Restore | Self::Return => {
                 let Some(mark) = mark else { return false };
-                if let (Self::Return, Some(labels)) = (self, labels.as_object_mut()) {
-                    labels.remove(LABEL_DRAINED);
+                remove(labels, LABEL_PAUSED);
+                if matches!(self, Self::Return) {
+                    remove(labels, LABEL_DRAINED);
                 }
-                // Any other availability has been restored already, or was set by an administrator.
-                if availability == Some("drain") {
+                if is_ours {
                     let inactive = mark.as_str().filter(|was| ["pause", "drain"].contains(was));
                     spec.insert(
                         "Availability".to_owned(),
@@ -133,6 +152,12 @@ impl Change {
             }
         }
         *spec != before
+    }
+}
+
+fn remove(labels: &mut Value, key: &str) {
+    if let Some(labels) = labels.as_object_mut() {
+        labels.remove(key);
     }
 }
 
@@ -340,11 +365,15 @@ x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
 
         assert_eq!(applied(Change::Drain, active).unwrap(), marked);
         assert_eq!(applied(Change::Return, marked).unwrap(), active);
+        let paused = applied(Change::Pause, active).unwrap();
+        assert_eq!(applied(Change::Drain, &paused).unwrap(), marked);
+        assert_eq!(applied(Change::Return, &paused).unwrap(), active);
         let without_pods = marked.replace("drain\"", "active\"");
         assert_eq!(applied(Change::Mark, active).unwrap(), without_pods);
         assert_eq!(applied(Change::Return, &without_pods).unwrap(), active);
         for availability in ["pause", "drain"] {
             let inactive = active.replace("active", availability);
+            assert_eq!(applied(Change::Pause, &inactive), None);
             let drained = applied(Change::Drain, &inactive).unwrap();
             assert_eq!(drained, marked.replace("true", availability));
             assert_eq!(applied(Change::Return, &drained).unwrap(), inactive);

@@ -30,6 +30,9 @@ pub(crate) const CONTAINER_NOT_STARTED: &str = "starting container failed";
 /// Parts of the errors of a task whose registry or log collector does not answer.
 pub(crate) const LACKS_SERVER: [&str; 2] = ["No such image", "failed to initialize logging driver"];
 
+/// The start of the error of a task for which no node has room.
+pub(crate) const NO_SUITABLE_NODE: &str = "no suitable node";
+
 /// The journal lines that explain why the engine has failed to start.
 pub(crate) const START_ERRORS: &[&str] = &["unable to configure", "failed to start daemon"];
 

@@ -19,7 +19,8 @@
 //!
 //! **A false stop is a defect, too.** If w1 also had the only replica of `db`, `web` may just have missed
 //! its database. Its failures are then *inconclusive*, and the run continues with w2 while w3 is a *safe
-//! place*. A replica that stays ready on w2 *proves* the change; one that fails there stops the run. Add
+//! place*. A replica that stays ready on w2 *proves* the change; one that fails there stops the run. If
+//! all replicas have gathered on one node, its drain first moves only one of them, the *canary*. Add
 //! a rule only for a harm that you have reproduced, and check it with the trial `loops/dependencies.rs`.
 //!
 //! A module imports only modules that are listed above it; a test enforces this.

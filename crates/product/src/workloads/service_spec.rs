@@ -51,6 +51,8 @@ struct Template {
 struct Container {
     mounts: Vec<Value>,
     healthcheck: Value,
+    /// In nanoseconds.
+    stop_grace_period: Option<u64>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -112,6 +114,17 @@ impl ServiceSpec {
 
     pub(crate) fn restart_delay(&self) -> Duration {
         Duration::from_nanos(self.restart_policy().delay)
+    }
+
+    /// Returns whether a task whose container is stopped gets a replacement in time, however often that one fails.
+    pub(crate) fn always_replaces(&self, timeout: Duration) -> bool {
+        self.restart_limits().is_none() && self.restart_delay() < timeout
+    }
+
+    /// Returns how long the swarm lets a task shut down.
+    pub(crate) fn stop_grace_period(&self) -> Duration {
+        let period = self.spec.task_template.container_spec.stop_grace_period;
+        period.map_or(Duration::from_secs(10), Duration::from_nanos)
     }
 
     pub(crate) fn publishes_ports(&self) -> bool {

@@ -6,13 +6,13 @@ use super::repeating::has_record;
 use super::returning::assert_replicas;
 use super::*;
 
-const CRASHES: &str = "busybox sh -c '! grep -q broken /host/docker/daemon.json && test ! -e /host/broken && sleep 1000000'";
+pub(super) const CRASHES: &str = "busybox sh -c '! grep -q broken /host/docker/daemon.json && test ! -e /host/broken && sleep 1000000'";
 const BREAKS: (&str, &str) = (
     "role: worker",
     "role: worker, mcrConfig: {labels: [broken=yes]}",
 );
 
-async fn with_web(hosts: &[&'static str], rest: &str) -> Site {
+pub(super) async fn with_web(hosts: &[&'static str], rest: &str) -> Site {
     let site = Site::installed(hosts, &[]).await;
     let create = "docker service create --quiet --name web --constraint node.role==worker --mount type=bind,src=/etc,dst=/host";
     site.on("m1", &format!("{create} {rest}")).await;

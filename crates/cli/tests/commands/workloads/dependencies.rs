@@ -26,6 +26,7 @@ async fn a_partial_run_leaves_a_notice_that_the_next_one_clears() {
         .await;
     let status = site.expect("status", 0).await.stdout;
     assert!(!status.contains("unfinished-downtime"), "{status}");
+    assert_has(&status, "[workload-unproven]");
     let idle = site.expect("apply", 0).await;
     assert!(!idle.log().contains("read the services"), "{}", idle.log());
 
@@ -61,8 +62,19 @@ async fn a_drain_does_not_wait_for_the_client_of_a_database_that_it_keeps_down()
 }
 
 #[tokio::test(start_paused = true)]
+async fn without_a_safe_place_a_single_replica_moves_before_its_pinned_database_stops() {
+    let site = with_stack(TWO, Stack::pinned("w1", &["w1"])).await;
+
+    site.expect("roll --yes --only w1 -- true", 0).await;
+
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_before_any_change_blames_no_host() {
     let site = with_stack(TWO, Stack::pinned("w1", &["w1"])).await;
+    // Otherwise, it would move before the database stops.
+    site.on("m1", "docker node update --availability pause w2; docker service update --restart-max-attempts 99 api; docker node update --availability active w2").await;
 
     let ran = site.expect("roll --yes --only w1 -- true", 1).await;
 
@@ -125,4 +137,52 @@ async fn a_service_needs_no_proof_for_a_node_that_it_now_excludes() {
     .await;
 
     site.expect("apply", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_container_on_every_worker_excuses_nothing() {
+    let stack = Stack {
+        has_agents: true,
+        ..Stack::pinned("w3", &THREE[1..])
+    };
+    let mut site = with_stack(THREE, stack).await;
+    site.hosts
+        .insert("w1", format!("mcrConfig: {BREAKING_SETTINGS}").leak());
+
+    let ran = site.expect("apply --only w1", 1).await;
+
+    assert_has(&ran.stderr, "(replicas fail on w1)");
+}
+
+#[tokio::test(start_paused = true)]
+async fn failures_during_two_downtimes_fail_the_run_until_the_change_is_reverted() {
+    let stack = Stack {
+        unrelated: vec!["w2"],
+        ..Stack::pinned("w1", &THREE[1..])
+    };
+    let mut site = with_stack(THREE, stack).await;
+    let keys = format!("role: worker, mcrConfig: {BREAKING_SETTINGS}");
+    site.edits.push(("role: worker", keys.leak()));
+
+    for _ in 0..2 {
+        let ran = site.expect("apply --only w1,w2", 1).await;
+
+        assert_has(&ran.stderr, "during the maintenance of two hosts");
+    }
+
+    assert_has(&site.expect("status", 0).await.stdout, "the service `api`");
+    site.edits.pop();
+    site.expect("apply", 0).await;
+    assert!(!has_record(&site).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn with_drains_two_workers_finish_wherever_the_database_is() {
+    for worker in ["w1", "w2"] {
+        let site = with_stack(TWO, Stack::pinned(worker, &TWO[1..])).await;
+
+        site.expect(ROLL, 0).await;
+
+        assert_eq!(outages(&site), ["db"]);
+    }
 }

@@ -2,6 +2,7 @@
 //! outage which its plan does not name, or that succeeds while a workload is down.
 
 mod breaking;
+mod canary;
 mod containers;
 mod dependencies;
 mod forecast;
@@ -156,7 +157,7 @@ async fn the_plan_names_what_cannot_stay_up_and_the_run_waits_for_its_return() {
         "--replicas 2 --constraint node.hostname==w2",
     )
     .await;
-    serve(&site, "pair", "--replicas 2").await;
+    serve(&site, "pair", "--replicas 2 --restart-condition on-failure").await;
     serve(&site, "everywhere", "--mode global").await;
     run_pods(&site, deployment("shop"), &["w1"]).await;
     run_pods(&site, Workload::new(Kind::RunningJob, "batch"), &["w1"]).await;

@@ -90,13 +90,15 @@ impl Ledger {
             *node_entry.id() == input.node_ref.swarm_id
                 || workloads.contains_key(key) && self.statuses.is_in_service(node_entry.id())
         });
-        let node = NodeDown {
+        let mut node = NodeDown {
             node_ref: input.node_ref.clone(),
             interruption: input.interruption,
             change: self.disruption.changes.get(input.host).cloned(),
             workloads,
             may_repair,
+            canaries: BTreeSet::new(),
         };
+        node.canaries = self.choose_canaries(&node, input);
         let candidate = Candidate {
             ledger: self,
             node: &node,
@@ -339,15 +341,19 @@ impl Candidate<'_> {
                 [now.stable_name()],
             ))))
         };
+        // The canary settles the doubt, or stops the run, while the other replicas keep serving.
+        if node.canaries.contains(&key) && now.is_redundant() {
+            return None;
+        }
         if ledger.trust(now) == Trust::DoubtedTwice {
             return refuse(FAILED_TWICE);
         }
-        // A bad change would leave no node on which the service works. A drain finds that out while the node
-        // is unchanged, but one that has already failed to do so would only repeat its outage.
-        let drain_tests = has_replica
-            && node.interruption == Interruption::Drain
-            && !downtimes(doubts).contains(node.id());
-        if !drain_tests && !ledger.has_safe_place(node, now, input.presence) {
+        // A bad change would leave no node on which the service works.
+        let drains = has_replica && node.interruption == Interruption::Drain;
+        let drains_all = drains && now.is_redundant() && !self.is_ready_elsewhere(now);
+        // A single replica has no other test, but a second attempt would only repeat its outage.
+        let is_test = drains && !now.is_redundant() && !downtimes(doubts).contains(node.id());
+        if drains_all || !is_test && !ledger.has_safe_place(node, now, input.presence) {
             return refuse("no other node is known to work");
         }
         // This node already has a slot, so it would overtake the one that tests the change.
@@ -429,13 +435,14 @@ impl Candidate<'_> {
                 .then(|| Obstacle::Starting(key.clone(), reason)),
             // The workload has lost its spare since the plan.
             _ if is_incomplete => Some(Obstacle::Recovering(reason)),
+            _ if self.node.canaries.contains(key) => None,
             // The plan has said that clients may gather while they wait for another workload.
-            _ if self.ledger.disruption.may_gather.contains(key)
+            _ if !drains
+                && self.ledger.disruption.may_gather.contains(key)
                 && self.ledger.excused.contains(key)
-                && (drains
-                    || self
-                        .ledger
-                        .has_safe_place(self.node, workload, self.input.presence)) =>
+                && self
+                    .ledger
+                    .has_safe_place(self.node, workload, self.input.presence) =>
             {
                 None
             }

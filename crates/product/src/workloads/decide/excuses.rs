@@ -66,6 +66,17 @@ impl Ledger {
         Some(excuse)
     }
 
+    /// Lets further failures be inconclusive only if another workload is still down.
+    pub(super) fn end_excuse(&mut self, key: &WorkloadKey) {
+        for entry in self
+            .nodes
+            .values_mut()
+            .filter_map(|one| one.record.workloads.get_mut(key))
+        {
+            entry.excuse = None;
+        }
+    }
+
     /// Returns the outage of the workloads other than `key` whose last replicas a downtime has stopped.
     fn outage_besides(&self, key: &WorkloadKey, time: Instant) -> Option<Excuse> {
         let last_return = self
@@ -83,6 +94,12 @@ impl Ledger {
         };
         let mut down = Vec::new();
         for (node, node_entry) in &self.nodes {
+            let still_runs = |key| {
+                node_entry
+                    .undrained
+                    .as_ref()
+                    .is_some_and(|all| all.contains(key))
+            };
             let is_in_downtime = self.statuses.downtime(node).is_some();
             let closed = node_entry
                 .closed
@@ -91,7 +108,8 @@ impl Ledger {
             let entries = closed
                 .map(|(key, (entry, _))| (key, entry))
                 .chain(&node_entry.record.workloads);
-            let others = entries.filter(|(other, entry)| entry.is_last && *other != key);
+            let others = entries
+                .filter(|(other, entry)| entry.is_last && *other != key && !still_runs(*other));
             down.extend(others.map(|(_, entry)| (node, entry)));
         }
         let (downtime, _) = *down.first()?;

@@ -183,14 +183,7 @@ impl Ledger {
         {
             finding.is_down = true;
         }
-        // Further failures are inconclusive only if another workload is still down.
-        for entry in self
-            .nodes
-            .values_mut()
-            .filter_map(|one| one.record.workloads.get_mut(key))
-        {
-            entry.excuse = None;
-        }
+        self.end_excuse(key);
     }
 
     /// Returns the open entries for which this run has waited in vain.

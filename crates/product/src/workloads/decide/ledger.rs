@@ -60,6 +60,8 @@ pub(super) struct NodeEntry {
     pub(super) old_attempts: Option<BTreeSet<String>>,
     /// The inconclusive entries that a proof has cleared, each with the attempt that is the proof.
     pub(super) proven: BTreeMap<WorkloadKey, (Entry, String)>,
+    /// Set until the canaries have passed: the new entries of the other workloads, which still run.
+    pub(super) undrained: Option<BTreeSet<WorkloadKey>>,
     /// The latest verdict on each open entry.
     pub(super) findings: BTreeMap<WorkloadKey, Finding>,
     /// The entries that have closed recently, each with that time. A relapse reopens them.

@@ -28,9 +28,11 @@
 //! | `judging` | closes entries, and decides how long to wait for the others |
 //! | `admission` | the obstacles to taking a node down |
 //! | `moves` | what a drain must wait for |
+//! | `canary` | the replica that moves before a drain would stop all of them |
 
 pub(crate) mod admission;
 pub(crate) mod baseline;
+pub(crate) mod canary;
 pub(crate) mod disruption;
 mod excuses;
 mod failures;

@@ -17,12 +17,12 @@ use super::verdict::{SETTLE_TIME, has_outlived};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, NodeRef, Slot, Workload, Workloads};
 
-/// How long replacements may keep failing. Their workloads are down meanwhile.
-const GRACE: Duration = Duration::from_secs(60);
+/// How long replacements may keep failing. Their workloads lack replicas meanwhile.
+pub(super) const GRACE: Duration = Duration::from_secs(60);
 
 /// The same, if they may need another workload that has just started. That one may have no health check,
 /// and the kubelet waits 160 seconds after the sixth failure.
-const DEPENDENCY_GRACE: Duration = Duration::from_mins(3);
+pub(super) const DEPENDENCY_GRACE: Duration = Duration::from_mins(3);
 
 /// The wait of one drain for the workloads that had all working replicas on the node, or need a proof.
 pub(crate) struct Moves {
@@ -212,11 +212,8 @@ impl Moves {
         {
             return true;
         }
-        // An earlier run may have changed these nodes. Their records keep a repetition from trying again.
-        for target in targets.into_iter().map(|slot| NodeId::new(&slot.node)) {
-            if now.is_service() && !ledger.nodes.contains_key(&target) {
-                ledger.watch(&NodeRef::in_swarm(target), services);
-            }
+        if now.is_service() {
+            ledger.watch_targets(&targets, services);
         }
         false
     }
@@ -278,8 +275,18 @@ impl Ledger {
         (!doubt.failed_on.is_empty()).then(|| doubt.about(now))
     }
 
+    /// Begins to count the failures on the nodes of moved tasks. An earlier run may have changed these nodes, and
+    /// their records keep a repetition from trying again.
+    pub(super) fn watch_targets(&mut self, targets: &[&Slot], services: &Workloads) {
+        for target in targets.iter().map(|slot| NodeId::new(&slot.node)) {
+            if !self.nodes.contains_key(&target) {
+                self.watch(&NodeRef::in_swarm(target), services);
+            }
+        }
+    }
+
     /// Returns the findings on a workload that has yet to move: those of the nodes on which it fails, if any.
-    fn findings_on_move(
+    pub(super) fn findings_on_move(
         &mut self,
         id: &EntryId,
         evidence: &dyn Evidence,
@@ -294,7 +301,11 @@ impl Ledger {
         findings
     }
 
-    fn seen<'e>(&self, id: &EntryId, evidence: &'e dyn Evidence) -> Option<&'e Workload> {
+    pub(super) fn seen<'e>(
+        &self,
+        id: &EntryId,
+        evidence: &'e dyn Evidence,
+    ) -> Option<&'e Workload> {
         evidence.seen(id, self.entry(&id.0, &id.1)?).ok()?
     }
 
@@ -304,7 +315,7 @@ impl Ledger {
             && !self.fails_conclusively(id)
     }
 
-    fn fails_conclusively(&self, id: &EntryId) -> bool {
+    pub(super) fn fails_conclusively(&self, id: &EntryId) -> bool {
         let failing = self.failing(id);
         let mut entries = failing
             .iter()
@@ -313,7 +324,7 @@ impl Ledger {
     }
 
     /// Returns the entries of the other nodes on which a workload has failed repeatedly.
-    fn failing(&self, (node, key): &EntryId) -> Vec<EntryId> {
+    pub(super) fn failing(&self, (node, key): &EntryId) -> Vec<EntryId> {
         self.select(|target, other, entry| {
             other == key && target != node && entry.failures() >= REPEATED
         })

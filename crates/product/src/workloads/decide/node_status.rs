@@ -1,6 +1,6 @@
 //! The progress of each node through its downtime. The front page of `decide` shows the transitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::disruption::Interruption;
@@ -35,6 +35,8 @@ pub(super) struct NodeDown {
     pub(super) workloads: Workloads,
     /// Whether one of them had not returned from another downtime, so that this one may be the repair.
     pub(super) may_repair: bool,
+    /// The services that move one replica before the drain.
+    pub(super) canaries: BTreeSet<WorkloadKey>,
 }
 
 impl NodeStatus {

@@ -18,7 +18,7 @@ use crate::workloads::model::{Exit, Presence, Slot, Workload, Workloads};
 
 /// How long a replica must at least stay ready to be a proof. The failed ones have exited at once for their
 /// dependency, so their lifetime does not show when the change would have made them crash.
-const MIN_PROOF: Duration = Duration::from_secs(60);
+pub(super) const MIN_PROOF: Duration = Duration::from_secs(60);
 
 pub(crate) const FAILED_TWICE: &str = "replicas have failed during the maintenance of two hosts";
 

@@ -36,6 +36,13 @@ impl Ledger {
         }
         node_entry.findings.clear();
         node_entry.begin_downtime(&down);
+        if !down.canaries.is_empty() {
+            let mut others: BTreeSet<_> = down.workloads.keys().cloned().collect();
+            others.retain(|key| {
+                !down.canaries.contains(key) && !node_entry.record.workloads.contains_key(key)
+            });
+            node_entry.undrained = Some(others);
+        }
         for now in down.workloads.values() {
             if !(is_removal && now.kind.is_per_node()) {
                 self.record(&down.node_ref, now);
@@ -153,6 +160,9 @@ impl Ledger {
             self.note_container(node, key.clone());
             entry.is_last &= !self.is_agent(&key);
         }
+        if let Some(down) = self.statuses.downtime(node) {
+            entry.is_last &= !down.canaries.contains(&key) || entry.replicas.len() == 1;
+        }
         let others = self
             .nodes
             .values()
@@ -240,6 +250,11 @@ impl Ledger {
         self.statuses.release(node);
         if let Some(node_entry) = self.nodes.get_mut(node) {
             node_entry.record.is_unchanged = !node_entry.has_change;
+            for key in node_entry.undrained.take().unwrap_or_default() {
+                if let Some(entry) = node_entry.close(&key) {
+                    self.stopped.retain(|task| !entry.replicas.contains(task));
+                }
+            }
         }
     }
 

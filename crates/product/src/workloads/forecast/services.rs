@@ -1,6 +1,7 @@
 //! Predicts what a plan does to the services of the swarm.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use phase::{LossKind, PlanReport, PlannedStep};
 
@@ -26,6 +27,7 @@ struct Swarm<'a> {
     restarted: Ids<'a>,
     /// The nodes on which a command of the operator may do the same.
     commanded: Ids<'a>,
+    drain_timeout: Duration,
 }
 
 /// One service under that plan.
@@ -63,6 +65,7 @@ pub(super) fn add(
         drained: with(Interruption::Drain),
         restarted: with(Interruption::Restart),
         commanded: with(Interruption::Command),
+        drain_timeout: hosts.run.drain_timeout(),
     };
     forecast.note_incomplete(workloads);
     for (_, one) in ledger.describe_unproven(workloads) {
@@ -266,6 +269,7 @@ impl<'a> Prospect<'a> {
             && service
                 .failing()
                 .any(|slot| swarm.restarted.contains(&slot.node));
+        let moves_together = moves && !self.has_canary(&eligible);
         let outages = [
             (
                 !service.ready.is_empty() && service.ready.keys().all(is_displaced),
@@ -279,9 +283,15 @@ impl<'a> Prospect<'a> {
                 moves && service.desired == 1 && is_complete,
                 Cause::OneReplica,
             ),
-            (moves && is_gathered && is_complete, Cause::Gathered),
             (
-                moves && eligible.len() == 2 && eligible.is_subset(&swarm.drained) && can_gather,
+                moves_together && is_gathered && is_complete,
+                Cause::Gathered,
+            ),
+            (
+                moves_together
+                    && eligible.len() == 2
+                    && eligible.is_subset(&swarm.drained)
+                    && can_gather,
                 Cause::TwoNodes,
             ),
             (
@@ -291,6 +301,22 @@ impl<'a> Prospect<'a> {
             (is_restarted && is_gathered, Cause::Undrained),
         ];
         forecast.add_outage(self.id, service, &outages);
+    }
+
+    /// Returns whether a drain that would stop all replicas is certain to move one of them first.
+    fn has_canary(&self, eligible: &Ids<'_>) -> bool {
+        let Self {
+            service,
+            spec,
+            swarm,
+            ..
+        } = self;
+        let has_room = |node: &&&String| spec.unknown_rule(&swarm.present[**node]).is_none();
+        service.total() > 1
+            && service.is_awaitable()
+            && spec.always_replaces(swarm.drain_timeout)
+            && !self.loses_node()
+            && eligible.iter().filter(has_room).count() > 1
     }
 
     fn add_risks(&self, forecast: &mut Forecast) {
@@ -347,19 +373,18 @@ impl<'a> Prospect<'a> {
         }
     }
 
-    /// Returns whether one downtime can move all replicas to the node of a later one.
+    /// Returns whether one downtime can move all replicas to a node that later goes down without a drain.
     fn can_gather(&self) -> bool {
         let Self { service, swarm, .. } = self;
-        let goes_down = |node: &String| {
-            swarm.drained.contains(node)
-                || swarm.restarted.contains(node)
-                || swarm.commanded.contains(node)
-        };
+        let is_undrained =
+            |node: &String| swarm.restarted.contains(node) || swarm.commanded.contains(node);
+        let goes_down = |node: &String| swarm.drained.contains(node) || is_undrained(node);
         service.is_redundant()
             && !service.is_vendor
             && self.spec.per_node() >= service.desired
             && service.ready.len() > 1
             && service.ready.keys().all(goes_down)
+            && self.eligible.iter().copied().any(is_undrained)
     }
 
     /// Returns whether the plan removes a node that has one of its tasks.

@@ -109,6 +109,13 @@ impl History {
             .then_some(latest.last()?.age?)
     }
 
+    /// Returns whether two tasks in a row have exited with 0.
+    pub(crate) fn completes_repeatedly(&self) -> bool {
+        self.0
+            .windows(2)
+            .any(|pair| pair.iter().all(EndedTask::has_completed))
+    }
+
     /// Returns why the newest task has failed, unless it was killed.
     pub(crate) fn error(&self) -> Option<&String> {
         let newest = self.0.first().filter(|task| !task.was_killed());

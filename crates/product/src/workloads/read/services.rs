@@ -120,11 +120,14 @@ impl Services {
             let Some((service, latest)) = service.zip(history.0.first()) else {
                 continue;
             };
+            // A server exits with 0 when it is stopped as a canary, but never twice in a row in one slot.
+            let may_be_canaries = service.is_redundant() && !history.completes_repeatedly();
             // If another task has been running all that time, the exits are a fault of this slot.
-            service.is_periodic |= history.periodic_since().is_some_and(|since| {
-                let mut running = service.slots.values().filter(|slot| slot.ready.is_some());
-                running.all(|slot| slot.age.is_some_and(|age| age <= since))
-            });
+            service.is_periodic |= !may_be_canaries
+                && history.periodic_since().is_some_and(|since| {
+                    let mut running = service.slots.values().filter(|slot| slot.ready.is_some());
+                    running.all(|slot| slot.age.is_some_and(|age| age <= since))
+                });
             let vacant = || Slot {
                 node: latest.node.clone(),
                 ..Slot::default()

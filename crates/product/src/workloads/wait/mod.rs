@@ -11,12 +11,14 @@
 //! | `downtime` | the steps of one host |
 //! | `all_workers` | the step that restarts all workers together |
 //! | `moves` | what a drain must wait for |
+//! | `canary` | moves one replica before a drain |
 //! | `unproven` | the services that are still in doubt after the last step |
 //! | `conclusion` | the end of a run |
 
 mod admit;
 mod agents;
 pub(crate) mod all_workers;
+pub(crate) mod canary;
 pub(crate) mod conclusion;
 pub(crate) mod downtime;
 pub(crate) mod moves;

@@ -13,9 +13,12 @@ use crate::kubernetes::objects::Pod;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::{ClusterDomain, Run};
 use crate::swarm::node::Node;
+use crate::workloads::decide::findings::Evidence;
+use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::moves::{Moves, Progress};
 use crate::workloads::decide::shortfall;
-use crate::workloads::ids::{NodeId, WorkloadKey};
+use crate::workloads::decide::sightings::PROVEN;
+use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::model::Workloads;
 use crate::workloads::read::observer::lock;
 use crate::workloads::read::pods;
@@ -110,40 +113,74 @@ pub(crate) async fn wait_for_last_replicas(
 ) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
     let node = NodeId::new(&node.id);
-    let Some(moves) = Moves::begin(&state.ledger(), &node, Instant::now()) else {
+    let Some(mut moves) = Moves::begin(&state.ledger(), &node, Instant::now()) else {
         return Ok(());
     };
-    let sources = state
-        .session()
-        .sources
-        .get(&node)
-        .cloned()
-        .unwrap_or_default();
-    let poller = Poller::new(cx, state, sources, Wanted::of(state, moves.entries()));
-    let moves = Mutex::new(moves);
-    let poll = || async {
-        let view = poller.poll().await;
-        let services = &view.snapshot.services.workloads;
-        match lock(&moves).judge(&mut state.ledger(), &view, services, Instant::now()) {
-            Progress::Done => Ok(Polled::Done(Vec::new())),
-            Progress::Failed(late) => Ok(Polled::Done(late)),
-            Progress::Waiting(_) if cx.stop.is_stopping() => {
-                Err(Failure::new("not drained: the run is stopping").excluding_host())
+    let wait = MoveWait {
+        host,
+        node: &node,
+        entries: moves.entries().to_vec(),
+        what: "the last replicas to move",
+        title: UNMOVED,
+    };
+    wait.run(cx, &mut |ledger, evidence, services, time| {
+        moves.judge(ledger, evidence, services, time)
+    })
+    .await
+    .map(drop)
+}
+
+/// A wait for replicas that have left a node which is still unchanged.
+pub(super) struct MoveWait<'a> {
+    pub(super) host: HostId,
+    pub(super) node: &'a NodeId,
+    pub(super) entries: Vec<EntryId>,
+    pub(super) what: &'static str,
+    /// The start of the failure.
+    pub(super) title: &'static str,
+}
+
+type Judge<'a> =
+    &'a mut (dyn FnMut(&mut Ledger, &dyn Evidence, &Workloads, Instant) -> Progress + Send);
+
+impl MoveWait<'_> {
+    /// Returns whether all replicas have moved. If not, an override lets the run continue without some.
+    pub(super) async fn run(
+        &self,
+        cx: &Context<ClusterDomain>,
+        judge: Judge<'_>,
+    ) -> Result<bool, Failure> {
+        let state = &*cx.run.cache::<State>();
+        let sources = state
+            .session()
+            .sources
+            .get(self.node)
+            .cloned()
+            .unwrap_or_default();
+        let poller = Poller::new(cx, state, sources, Wanted::of(state, &self.entries));
+        let judge = Mutex::new(judge);
+        let poll = || async {
+            let view = poller.poll().await;
+            let services = &view.snapshot.services.workloads;
+            match lock(&judge)(&mut state.ledger(), &view, services, Instant::now()) {
+                Progress::Done => Ok(Polled::Done(Vec::new())),
+                Progress::Failed(late) => Ok(Polled::Done(late)),
+                Progress::Waiting(_) if cx.stop.is_stopping() => {
+                    Err(Failure::new("not drained: the run is stopping").excluding_host())
+                }
+                Progress::Waiting(late) => Ok(Polled::NotYet(recovery::describe(&late))),
             }
-            Progress::Waiting(late) => Ok(Polled::NotYet(recovery::describe(&late))),
+        };
+        // `judge` applies the timeout. This deadline only ends a query that hangs.
+        let polling = Polling::until(cx.run.drain_timeout().saturating_add(PROVEN + READ_TIMEOUT));
+        let late = cx.wait_until(self.host, self.what, polling, poll).await?;
+        if late.is_empty() {
+            return Ok(true);
         }
-    };
-    // `judge` applies the timeout. This deadline only ends a query that hangs.
-    let polling = Polling::until(cx.run.drain_timeout().saturating_add(READ_TIMEOUT * 2));
-    let late = cx
-        .wait_until(host, "the last replicas to move", polling, poll)
-        .await?;
-    if late.is_empty() {
-        return Ok(());
+        recovery::give_up(cx, self.host, self.title, &late)?;
+        if recovery::is_overridden(&cx.run) {
+            return Ok(false);
+        }
+        Err(recovery::failure(&cx.run, self.title, &late).excluding_host())
     }
-    recovery::give_up(cx, host, UNMOVED, &late)?;
-    if recovery::is_overridden(&cx.run) {
-        return Ok(());
-    }
-    Err(recovery::failure(&cx.run, UNMOVED, &late).excluding_host())
 }

@@ -66,7 +66,11 @@ pub(crate) async fn changes(test: &mut TestContext) -> Result<()> {
     let config = on_workers(test, config, &json!({ "debug": true }));
     keep_a_replica(test, &config, &["apply"], "the new setting").await?;
 
-    announce_on_two_workers(test, &config).await?;
+    // On two workers, both replicas end up on one of them.
+    let exclude = "docker service update --quiet --constraint-add node.hostname!=w3 web";
+    test.lab.managers()[0].sh(exclude).await?;
+    keep_a_replica(test, &config, ROLL, "the reboots with two workers").await?;
+
     // Health checks create temporary files, which would look like changes by the last `apply`.
     test.lab.managers()[0].sh("docker service rm web").await?;
     exchange_roles(test, config).await
@@ -96,22 +100,6 @@ async fn keep_a_replica(
     test.check_equal(&format!("replicas after {what}"), replicas.text(), "2/2");
     test.check(!announces_outage(&run.text()), || {
         format!("the plan of {what} announces an outage:\n{}", run.text())
-    });
-    Ok(())
-}
-
-/// Restricts the service to two workers. Both replicas would end up on one, so the plan must announce an outage.
-async fn announce_on_two_workers(test: &mut TestContext, config: &Config) -> Result<()> {
-    let manager = test.lab.managers()[0].clone();
-    let exclude = "docker service update --quiet --constraint-add node.hostname!=w3 web";
-    manager.sh(exclude).await?;
-    let path = test.save(config)?;
-
-    let words = [ROLL, &["--dry-run", "-c", &path]].concat();
-    let text = test.launchpad()?.run(&words).await?.expect(3)?.text();
-
-    test.check(announces_outage(&text), || {
-        format!("the plan does not announce the outage on two workers:\n{text}")
     });
     Ok(())
 }

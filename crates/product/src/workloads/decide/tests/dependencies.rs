@@ -113,13 +113,14 @@ fn an_unproven_service_keeps_a_safe_place_and_changes_one_node_at_a_time() {
         hold(run, "queue=w3+r; db=w1+y; w2+f, w2+b, w4+i w3!h w3!g", 5);
     };
     #[rustfmt::skip]
-    let rows: [Row; 11] = [
+    let rows: [Row; 12] = [
         ("a replica elsewhere", |_| (), "w2", MOVED, "admitted"),
         ("no safe place", |_| (), "w2", GATHERED, "final: no other node"),
         ("replicas on their way back", |run| run.interruption = Interruption::Drain, "w2", "db=w1+y; w2?f", "final: no other node"),
         ("an unchanged node", |run| plan(run, "w4"), "w2", GATHERED, "admitted"),
         ("changed by an earlier run", |run| { run.restart(); run.ledger.disruption.changes.insert("w1".to_owned(), "bad".to_owned()); plan(run, "w1") }, "w2", GATHERED, "final: no other node"),
-        ("a drain tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
+        ("a drain would stop all", |run| { plan(run, "w4"); drain_without_canary(run) }, "w2", GATHERED, "final: no other node"),
+        ("a canary tests it", |run| run.interruption = Interruption::Drain, "w2", GATHERED, "admitted"),
         ("another downtime", |run| run.take_down("w4", "bad", MOVED), "w2", MOVED, "queued: w4 is changed alone"),
         ("a proof is under way", |_| (), "w2", "db=w1+y; w1+g, w2+b, w3+c", "recovering: the service `web` has not stayed ready for 60 s"),
         ("a second downtime", second_outage, "w2", "db=w1+y; w2+f, w2+b, w4+i", "final: replicas have failed during the maintenance of two hosts"),
@@ -233,7 +234,7 @@ fn the_suggested_test_names_only_hosts_that_have_the_change() {
     }
 }
 
-fn in_doubt() -> Trial {
+pub(super) fn in_doubt() -> Trial {
     let mut run = Trial::after(Kind::Replicated, restarting("any"), BEFORE);
     run.ledger.listed = workers(4);
     assert_eq!(hold(&mut run, MOVED, 5), 0);
@@ -241,7 +242,7 @@ fn in_doubt() -> Trial {
 }
 
 /// Lets the run change a node later.
-fn plan(run: &mut Trial, node: &str) {
+pub(super) fn plan(run: &mut Trial, node: &str) {
     let disruption = &mut run.ledger.disruption;
     disruption
         .upcoming

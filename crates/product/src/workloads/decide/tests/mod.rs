@@ -1,6 +1,7 @@
 //! The fixture for tests of decisions: a ledger, and a notation for observations.
 
 mod admission;
+mod canary;
 mod dependencies;
 mod verdicts;
 
@@ -79,6 +80,11 @@ fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
 
 fn restarting(condition: &str) -> Value {
     json!({ "TaskTemplate": { "RestartPolicy": { "Condition": condition } } })
+}
+
+fn drain_without_canary(run: &mut Trial) {
+    run.interruption = Interruption::Drain;
+    run.spec = restarting("on-failure");
 }
 
 fn web() -> WorkloadKey {
