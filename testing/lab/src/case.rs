@@ -153,6 +153,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::adopt::run(test)),
     },
     Case {
+        name: "hard/swarm-canary",
+        about: "one of two replicas always answers while three managers reboot, even with a breaking patch",
+        hosts: &["m1", "m2", "m3"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::canary::run(test)),
+    },
+    Case {
         name: "hard/swarm-packages",
         about: "one node with an engine from `packages`, with apt and with dnf, and from a channel",
         // The test case starts the Rocky Linux and Ubuntu hosts itself.

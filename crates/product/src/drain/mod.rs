@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use config::DrainPolicy;
+use config::{DrainPolicy, Stack};
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
@@ -27,7 +27,7 @@ use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{ClusterDomain, Hosts};
 pub(crate) use crate::swarm::node::Node;
-use crate::swarm::node_changes::Change;
+use crate::swarm::node_changes::{Change, takes_tasks};
 use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
 use crate::workloads::wait::canary;
@@ -59,6 +59,20 @@ pub enum DrainScope {
     /// Like `Everything`, for a node that does not come back. Pods without a controller block this
     /// drain, because they would be lost.
     Removal,
+}
+
+/// Returns whether a host is drained before its engine stops.
+pub(crate) fn is_drainable(hosts: &Hosts, id: HostId) -> bool {
+    let facts = &hosts[id].facts;
+    if !hosts.run.is_manager(id) {
+        return facts.swarm.is_member();
+    }
+    // A drain would stop MKE's own services on a manager.
+    if hosts.run.has(Stack::Mke) || !facts.is_running_node() {
+        return false;
+    }
+    let mut nodes = hosts.cluster.nodes.iter();
+    nodes.any(|(other, node)| facts.node_id() != Some(other) && takes_tasks(node))
 }
 
 impl Node {

@@ -1,7 +1,7 @@
 //! Restarts engines that do not respond, or whose configuration has changed.
 //!
 //! Managers are restarted one at a time, the leader last, with a health check after each. Workers
-//! are restarted a few at a time, and drained first if `spec.update.drain` is `always`.
+//! are restarted a few at a time. Nodes are drained first if `spec.update.drain` is `always`.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use rig::CommandError;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::DrainScope;
+use crate::drain::{DrainScope, is_drainable};
 use crate::engine::configure_mcr::{self, Reader};
 use crate::engine::{self, failed_start, refused_setting, turn};
 use crate::facts::{EngineState, Facts, SettingsTurn};
@@ -55,8 +55,10 @@ fn why_restart(hosts: &Hosts, id: HostId) -> Option<String> {
 pub(super) fn steps(hosts: &Hosts, id: HostId, why: &str) -> Vec<Step<NodeStep<RestartEngine>>> {
     let (run, facts) = (&hosts.run, &hosts[id].facts);
     // An engine that does not respond cannot stop its tasks.
-    let is_worker = !run.is_manager(id) && facts.is_running_node();
-    if is_worker && run.config.update.drain == Drain::Always {
+    if facts.is_running_node()
+        && is_drainable(hosts, id)
+        && run.config.update.drain == Drain::Always
+    {
         return NodeStep::around(id, RestartEngine, Effect::StopsEngine, why);
     }
     let change = NodeStep::Change(RestartEngine);

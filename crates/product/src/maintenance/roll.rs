@@ -17,7 +17,7 @@ use rig::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::DrainScope;
+use crate::drain::{DrainScope, is_drainable};
 use crate::engine::restart;
 use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
@@ -70,7 +70,7 @@ impl Upgrade for Roll {
         let mut selected: Vec<(HostId, &Facts)> = selected.collect();
         selected.sort_by_key(|(_, facts)| facts.restart_order());
         let steps = selected.into_iter();
-        let steps = steps.flat_map(|(id, facts)| self::steps(&hosts.run, id, facts));
+        let steps = steps.flat_map(|(id, _)| self::steps(hosts, id));
         Plan::steps_or_skip(steps.collect(), "no such host is selected")
     }
 
@@ -121,7 +121,8 @@ impl Upgrade for Roll {
     }
 }
 
-fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
+fn steps(hosts: &Hosts, id: HostId) -> Vec<Step<NodeStep<Task>>> {
+    let run = &hosts.run;
     let job = run.roll();
     let why = REQUESTED;
     let step = |task, disruption| Step::new(id, NodeStep::Change(task), why, disruption);
@@ -137,11 +138,11 @@ fn steps(run: &Run, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<Task>>> {
     if job.reboots {
         steps.push(step(Task::Reboot, Disruption::Reboot).doing([phase::Effect::StartsEngine]));
     }
-    // Managers are not drained, because that would stop MKE's containers.
-    match !run.is_manager(id) && facts.swarm.is_member() {
-        true => NodeStep::around_all(id, steps, why),
-        false => steps,
+    // On a small site, the managers run the database, which a command alone must not move or stop.
+    if is_drainable(hosts, id) && (job.reboots || !run.is_manager(id)) {
+        return NodeStep::around_all(id, steps, why);
     }
+    steps
 }
 
 /// Formats the operator's command, masked like a hook.

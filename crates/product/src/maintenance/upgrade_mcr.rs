@@ -1,7 +1,7 @@
 //! Upgrades engines that are older than the version in the configured channel.
 //!
 //! Managers are upgraded one at a time, the leader last, with a health check after each. Workers
-//! are drained and upgraded a few at a time. MSR hosts are upgraded one at a time.
+//! are upgraded a few at a time. MSR hosts are upgraded one at a time.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::discovery::gather;
-use crate::drain::DrainScope;
+use crate::drain::{DrainScope, is_drainable};
 use crate::engine::configure_mcr::Reader;
 use crate::engine::versions::outdated;
 use crate::engine::{self, download_packages, install_mcr, turn};
@@ -63,8 +63,7 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let replace = Step::new(id, NodeStep::Change(change), why, Disruption::Restart)
         .doing([Effect::StopsEngine])
         .of_kind(phase::StepKind::Upgrade);
-    // Managers are not drained, because that would stop MKE's containers.
-    if !run.is_manager(id) && facts.swarm.is_member() {
+    if is_drainable(hosts, id) {
         return NodeStep::around_all(id, vec![replace.on_failure(REVERT_AND_RETURN)], why);
     }
     let back = is_marked.then(|| back(why));

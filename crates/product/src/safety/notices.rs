@@ -118,7 +118,13 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         step.notices
             .extend(node.and_then(|(_, facts)| unchecked_service(facts)));
         step.notices.extend(no_eviction(start, step));
-        if drains_host(step) || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker) {
+        let is_manager = nodes
+            .get(&*step.host)
+            .is_some_and(|(id, _)| run.is_manager(*id));
+        if drains_host(step) && is_manager {
+            step.notices
+                .push("Managers: drained one at a time, the leader last.".to_owned());
+        } else if drains_host(step) || node.is_some_and(|(id, _)| run.role(*id) == Role::Worker) {
             step.notices.push(format!("Workers: {window}."));
         }
     }

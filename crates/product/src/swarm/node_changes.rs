@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PAUSED};
+use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PAUSED, NodeState};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::marker::Marker;
@@ -41,6 +41,14 @@ pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
         Some(label) if label == "drain" => Availability::Drain,
         Some(_) => Availability::Active,
     }
+}
+
+/// Returns whether a node gets new tasks while launchpad does not drain it.
+pub(crate) fn takes_tasks(node: &facts::Node) -> bool {
+    // Nodes report late after an election. One without a host name has never reported.
+    let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
+    (node.state == NodeState::Ready || is_expected)
+        && chosen_availability(node) == Availability::Active
 }
 
 /// Predicts the result of [`Change::Return`].

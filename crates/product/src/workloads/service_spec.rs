@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
-use crate::facts::{Availability, Node, NodePlatform, NodeState};
-use crate::swarm::node_changes::chosen_availability;
+use crate::facts::{Node, NodePlatform};
+use crate::swarm::node_changes::takes_tasks;
 
 /// The nodes of the swarm, by their ids.
 pub(crate) type Nodes = BTreeMap<String, Node>;
@@ -179,10 +179,7 @@ impl ServiceSpec {
     pub(crate) fn eligible<'n>(&self, nodes: &'n Nodes) -> impl Iterator<Item = &'n String> {
         let platforms = &self.spec.task_template.placement.platforms;
         let is_eligible = move |(id, node): &(&String, &Node)| {
-            // A node without a host name has never reported.
-            let is_expected = node.state == NodeState::Unknown && !node.hostname.is_empty();
-            (node.state == NodeState::Ready || is_expected)
-                && chosen_availability(node) == Availability::Active
+            takes_tasks(node)
                 && !self.excludes(id, node)
                 && (platforms.is_empty()
                     || platforms.iter().any(|one| runs_on(one, &node.platform)))
@@ -259,7 +256,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::facts::NodeRole;
+    use crate::facts::{Availability, NodeRole, NodeState};
 
     fn spec(template: &Value) -> ServiceSpec {
         ServiceSpec::deserialize(json!({ "ID": "a", "Spec": { "TaskTemplate": template } }))

@@ -616,6 +616,14 @@ END
         plant: |lab| Box::pin(on(lab, "w1", "docker restart -t 0 standalone")),
     },
     Fault {
+        name: "no-canary",
+        case: "hard/swarm-canary",
+        moment: "deployed",
+        about: "a drain stops the last replica",
+        sign: "no replica has answered",
+        plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=1")),
+    },
+    Fault {
         name: "packages-not-enabled",
         case: "hard/swarm-packages",
         moment: "after-apply",

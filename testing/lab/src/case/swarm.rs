@@ -1,6 +1,7 @@
 //! `kind: swarm`: a minimal file turns bare Debian hosts into a working swarm. No fake takes part.
 
 pub(super) mod adopt;
+pub(super) mod canary;
 pub(super) mod localhost;
 pub(super) mod packages;
 pub(super) mod recovery;

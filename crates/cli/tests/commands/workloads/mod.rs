@@ -7,6 +7,7 @@ mod containers;
 mod dependencies;
 mod forecast;
 mod history;
+mod managers;
 mod relapses;
 mod repeating;
 mod returning;

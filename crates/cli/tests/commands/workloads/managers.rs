@@ -1,0 +1,68 @@
+//! Tests when the managers of a plain swarm are drained.
+
+use super::*;
+use crate::site::kind::Kind;
+
+const MANAGERS: &[&str] = &["m1", "m2", "m3"];
+
+/// Returns the hosts that the plan of a command drains, in order.
+async fn drained(site: &Site, line: &str) -> Vec<String> {
+    let (command, rest) = line.split_once(' ').unwrap();
+    let plan = site
+        .expect(&format!("{command} --dry-run --output json {rest}"), 3)
+        .await;
+    let plan: serde_json::Value = plan.stdout.parse().unwrap();
+    let steps = plan["steps"].as_array().unwrap().iter();
+    let drains = steps.filter(|step| step["change"] == "drain");
+    drains
+        .map(|step| step["host"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn managers_are_drained_only_for_steps_that_stop_their_containers() {
+    let mut site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
+    site.make_leader("m2");
+    let all = ["m1", "m3", "m2"];
+
+    assert_eq!(drained(&site, "roll --reboot").await, all);
+    assert_eq!(drained(&site, "roll -- true").await, [""; 0]);
+    site.edits
+        .push(("role: manager", "role: manager, mcrConfig: {debug: true}"));
+    assert_eq!(drained(&site, "apply --yes").await, [""; 0]);
+    site.edits
+        .push(("cluster:", "update: {drain: always}\n  cluster:"));
+    assert_eq!(drained(&site, "apply --yes").await, all);
+    site.edits.clear();
+    site.channel = "stable-26.1";
+    assert_eq!(drained(&site, "apply --yes").await, all);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_only_active_node_is_not_drained() {
+    let site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
+    site.on(
+        "m1",
+        "for node in m2 m3; do docker node update --availability drain $node; done",
+    )
+    .await;
+
+    assert_eq!(drained(&site, "roll --reboot --only m1").await, [""; 0]);
+    site.expect("roll --yes --reboot", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_replicas_on_one_manager_never_stop_together() {
+    let site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
+    let others = |state| {
+        format!("for node in m2 m3; do docker node update --availability {state} $node; done")
+    };
+    site.on("m1", &others("pause")).await;
+    create(&site, "web", "--replicas 2 --label fleet.serves").await;
+    site.on("m1", &others("active")).await;
+
+    let ran = site.expect("roll --yes --reboot", 0).await;
+
+    assert_snapshot!(ran.transcript());
+    assert_eq!(outages(&site), [""; 0]);
+}
