@@ -97,6 +97,8 @@ impl Kubernetes {
             ("GET", ["apis", "apps", "v1", "statefulsets"]) => {
                 self.list_controllers(Kind::StatefulSet, "StatefulSet", &query)
             }
+            ("GET", ["apis", "example.com", "v1", rest @ ..]) => self.custom_resource(rest),
+            ("GET", ["api", "v1", "persistentvolumes"]) => self.list_volumes(&query),
             ("GET", ["api", "v1", "pods"]) => self.list_pods(None, &query),
             ("GET", ["api", "v1", "namespaces", namespace, "pods"]) => {
                 self.list_pods(Some(namespace), &query)
@@ -185,7 +187,10 @@ impl Kubernetes {
     }
 
     fn list_controllers(&self, kind: Kind, name: &str, query: &Query) -> Result<Answer, Failure> {
-        let workloads = self.workloads.values().filter(|one| one.kind == kind);
+        let workloads = self
+            .workloads
+            .values()
+            .filter(|one| one.kind == kind && one.operator.is_none());
         let items = workloads.map(|one| Item {
             key: one.key(),
             fields: Vec::new(),

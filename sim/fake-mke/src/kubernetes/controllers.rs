@@ -239,7 +239,10 @@ impl Kubernetes {
             let nodes = self
                 .nodes
                 .values()
-                .filter(|node| node.takes(workload.place));
+                .filter(|node| node.takes(workload.place))
+                .filter(|node| {
+                    !workload.has_local_volume || workload.nodes.first() == Some(&node.name)
+                });
             let mut load: BTreeMap<&String, usize> = BTreeMap::new();
             for node in self.pods.values().filter_map(|pod| pod.node.as_ref()) {
                 *load.entry(node).or_default() += 1;
@@ -292,6 +295,10 @@ impl Kubernetes {
                 .pods
                 .get(&pod)
                 .and_then(|pod| self.workloads.get(&pod.workload));
+            if workload.is_some_and(|one| one.never_restarts) {
+                self.change(&pod, |pod| pod.phase = Phase::Failed);
+                continue;
+            }
             let starts_in = workload.map_or(Duration::ZERO, |one| one.starts_in);
             let ready_at = self.now + starts_in;
             self.change(&pod, |pod| {
@@ -312,7 +319,7 @@ impl Kubernetes {
         // Without a running container there is nothing to wait for.
         let ends_in = match found.phase {
             Phase::Running => ends_in.min(grace),
-            Phase::Pending | Phase::Succeeded => Duration::ZERO,
+            Phase::Pending | Phase::Succeeded | Phase::Failed => Duration::ZERO,
         };
         let end = Termination {
             deadline: self.now + grace,

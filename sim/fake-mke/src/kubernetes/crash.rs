@@ -31,6 +31,10 @@ pub enum Breakage {
     Unready,
     /// An init container exits with 1, so the pod stays `Pending`.
     InitFails,
+    /// The pod gets no network, and stays in `ContainerCreating`.
+    NoNetwork,
+    /// The image cannot be pulled.
+    NoImage,
 }
 
 /// The container of an affected pod at one moment.
@@ -61,6 +65,7 @@ impl Workload {
         let breakage = fault
             .filter(|(_, since)| *since <= start)
             .map(|(breakage, _)| breakage);
+        let breakage = self.lacks_image.then_some(Breakage::NoImage).or(breakage);
         let is_affected = breakage.is_some() || self.lacks_dependency_at(start);
         (is_affected && start <= now).then(|| Cycle::new(self, breakage, start, now))
     }
@@ -83,7 +88,9 @@ impl Cycle {
             _ if workload.lacks_dependency_at(start) => start,
             Some(Breakage::Exits { after, .. }) => start + after,
             Some(Breakage::InitFails) => start,
-            Some(Breakage::Unready) | None => Duration::MAX,
+            Some(Breakage::Unready | Breakage::NoNetwork | Breakage::NoImage) | None => {
+                Duration::MAX
+            }
         };
         let mut ended = Vec::new();
         let mut delay = Duration::ZERO;
@@ -102,7 +109,21 @@ impl Cycle {
 
     /// Returns whether the pod is ready.
     pub fn is_up(&self) -> bool {
-        self.running.is_some() && self.breakage != Some(Breakage::Unready)
+        self.running.is_some() && !self.hangs()
+    }
+
+    /// Returns whether the pod neither becomes ready nor exits.
+    fn hangs(&self) -> bool {
+        self.breakage == Some(Breakage::Unready) || self.waiting_reason().is_some()
+    }
+
+    /// Returns why the container is never created.
+    fn waiting_reason(&self) -> Option<&'static str> {
+        match self.breakage? {
+            Breakage::InitFails | Breakage::Exits { .. } | Breakage::Unready => None,
+            Breakage::NoNetwork => Some("ContainerCreating"),
+            Breakage::NoImage => Some("ImagePullBackOff"),
+        }
     }
 
     /// Returns whether the pod stays ready from now on.
@@ -112,7 +133,7 @@ impl Cycle {
 
     /// Returns when the pod has failed.
     pub(super) fn failures(&self) -> Vec<Duration> {
-        if self.breakage == Some(Breakage::Unready) {
+        if self.hangs() {
             return Vec::from_iter(self.running);
         }
         self.ended.iter().map(|(_, end)| *end).collect()
@@ -120,12 +141,16 @@ impl Cycle {
 
     /// Writes the phase and the containers into the `status` of a pod.
     pub fn describe(&self, name: &str, status: &mut Value) {
+        let mut waiting = self.waiting_reason();
         if self.breakage == Some(Breakage::InitFails) {
-            status["phase"] = json!("Pending");
             status["initContainerStatuses"] = json!([self.container("init")]);
+            waiting = Some("PodInitializing");
+        }
+        if let Some(reason) = waiting {
+            status["phase"] = json!("Pending");
             status["containerStatuses"] = json!([{
                 "name": name, "image": name, "imageID": "", "ready": false, "restartCount": 0,
-                "state": { "waiting": { "reason": "PodInitializing" } }, "lastState": {},
+                "state": { "waiting": { "reason": reason } }, "lastState": {},
             }]);
         } else {
             status["phase"] = json!("Running");
@@ -142,7 +167,7 @@ impl Cycle {
         let (status, reason) = match self.breakage {
             Some(Breakage::Exits { status: 0, .. }) => (0, "Completed"),
             Some(Breakage::Exits { status, .. }) => (status, "Error"),
-            Some(Breakage::Unready | Breakage::InitFails) | None => (1, "Error"),
+            _ => (1, "Error"),
         };
         let last = self.ended.last().map_or(json!({}), |(start, end)| {
             json!({ "terminated": {

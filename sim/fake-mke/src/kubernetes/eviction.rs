@@ -174,7 +174,7 @@ fn check(eviction: &Value, namespace: &str, name: &str, minor: u32) -> Result<()
 
 /// Returns whether a pod can be evicted regardless of budgets.
 fn ignores_budgets(pod: &Pod) -> bool {
-    pod.end.is_some() || matches!(pod.phase, Phase::Succeeded | Phase::Pending)
+    pod.end.is_some() || matches!(pod.phase, Phase::Succeeded | Phase::Failed | Phase::Pending)
 }
 
 /// Refuses the eviction of a pod that several budgets select.

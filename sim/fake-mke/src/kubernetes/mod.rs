@@ -15,12 +15,14 @@
 //! | `kubelet` | kubelets and their leases |
 //! | `list` | selectors and pagination |
 //! | `node` | nodes |
+//! | `operator` | custom resources that own pods |
 //! | `patch` | patches of nodes |
 //! | `pod` | pods |
 //! | `status` | `Status` responses |
 //! | `store` | persistence in swarm configs |
 //! | `upstream` | forwarding to a real API server |
 //! | `version` | the Kubernetes version of each MKE release |
+//! | `volume` | local persistent volumes |
 //! | `workload` | workloads and their pod templates |
 //!
 //! # Sources
@@ -52,12 +54,14 @@ mod eviction;
 mod kubelet;
 mod list;
 mod node;
+mod operator;
 mod patch;
 mod pod;
 mod status;
 pub(crate) mod store;
 mod upstream;
 mod version;
+mod volume;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,6 +74,7 @@ pub use budget::{Budget, Limit};
 pub use crash::{Breakage, Crashes, Cycle};
 pub use kubelet::Kubelet;
 pub use node::Member;
+pub use operator::Operator;
 pub use store::{Exchange, exchange};
 pub use workload::{Kind, Place, Workload};
 
@@ -192,7 +197,7 @@ impl Kubernetes {
         own.filter_map(replica).collect()
     }
 
-    /// Changes the number of replicas of a ReplicaSet. The newest pods end first.
+    /// Changes the number of replicas of a workload. The newest pods end first, or the last of a StatefulSet.
     pub fn resize(&mut self, namespace: &str, name: &str, replicas: usize) {
         let key = key(namespace, name);
         if let Some(workload) = self.workloads.get_mut(&key) {
@@ -200,7 +205,15 @@ impl Kubernetes {
         }
         let pods = self.pods.values();
         let mut own = Vec::from_iter(pods.filter(|pod| pod.workload == key && pod.end.is_none()));
-        own.sort_by_key(|pod| pod.created);
+        if self
+            .workloads
+            .get(&key)
+            .is_some_and(|one| one.kind == Kind::StatefulSet)
+        {
+            own.sort_by_key(|pod| (pod.name.len(), pod.name.clone()));
+        } else {
+            own.sort_by_key(|pod| pod.created);
+        }
         for pod in Vec::from_iter(own.into_iter().skip(replicas).map(pod::Pod::key)) {
             self.end(&pod, None);
         }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::key;
 use super::workload::{Kind, Workload};
+use super::{Operator, key};
 use crate::command::Seed;
 use crate::log::timestamp;
 use crate::{backup, password};
@@ -36,6 +36,7 @@ pub(super) enum Phase {
     Pending,
     Running,
     Succeeded,
+    Failed,
 }
 
 impl Phase {
@@ -44,6 +45,7 @@ impl Phase {
             Self::Pending => "Pending",
             Self::Running => "Running",
             Self::Succeeded => "Succeeded",
+            Self::Failed => "Failed",
         }
     }
 }
@@ -70,7 +72,7 @@ impl Pod {
     /// Returns the labels of its template, and those that its controller adds.
     pub(super) fn labels(&self, workload: &Workload) -> BTreeMap<String, String> {
         let mut labels = workload.labels.clone();
-        if workload.kind == Kind::StatefulSet {
+        if workload.kind == Kind::StatefulSet && workload.operator.is_none() {
             let label = "statefulset.kubernetes.io/pod-name";
             labels.insert(label.to_owned(), self.name.clone());
         }
@@ -106,7 +108,7 @@ impl Pod {
         if workload.has_empty_dir {
             volumes.push(json!({ "name": "scratch", "emptyDir": {} }));
         }
-        if workload.shares_volume {
+        if workload.shares_volume || workload.has_local_volume {
             let claim = json!({ "claimName": workload.name });
             volumes.push(json!({ "name": "data", "persistentVolumeClaim": claim }));
         }
@@ -118,22 +120,29 @@ impl Pod {
         if let Some(node) = &self.node {
             spec["nodeName"] = json!(node);
         }
+        if workload.never_restarts {
+            spec["restartPolicy"] = json!("Never");
+        }
         if workload.is_pinned {
             spec["nodeSelector"] = json!({ "kubernetes.io/hostname": workload.nodes.first() });
             spec["tolerations"] = json!([{ "operator": "Exists" }]);
         }
         json!({
             "kind": "Pod", "apiVersion": "v1", "metadata": metadata, "spec": spec,
-            "status": { "phase": self.phase.name(), "conditions": self.conditions(is_ready) },
+            "status": { "phase": self.phase.name(), "conditions": self.conditions(workload, is_ready) },
         })
     }
 
-    fn conditions(&self, is_ready: bool) -> Value {
+    fn conditions(&self, workload: &Workload, is_ready: bool) -> Value {
         let word = |is_so: bool| if is_so { "True" } else { "False" };
         let mut scheduled = json!({ "type": "PodScheduled", "status": word(self.node.is_some()) });
         if self.node.is_none() {
             scheduled["reason"] = json!("Unschedulable");
-            scheduled["message"] = json!("no node is available");
+            scheduled["message"] = if workload.has_local_volume {
+                json!("no node is available: 1 node(s) were unschedulable")
+            } else {
+                json!("no node is available")
+            };
         }
         json!([{ "type": "Ready", "status": word(is_ready) }, scheduled])
     }
@@ -141,7 +150,10 @@ impl Pod {
     fn owner(&self, workload: &Workload) -> Option<Value> {
         let (version, kind) = match workload.kind {
             Kind::ReplicaSet => ("apps/v1", "ReplicaSet"),
-            Kind::StatefulSet => ("apps/v1", "StatefulSet"),
+            Kind::StatefulSet => match workload.operator {
+                Some(operator) => (Operator::API_VERSION, operator.kind()),
+                None => ("apps/v1", "StatefulSet"),
+            },
             Kind::DaemonSet => ("apps/v1", "DaemonSet"),
             Kind::Job | Kind::RunningJob => ("batch/v1", "Job"),
             Kind::File => ("v1", "Node"),

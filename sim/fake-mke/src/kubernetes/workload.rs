@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Breakage, Crashes, SYSTEM, key};
+use super::{Breakage, Crashes, Operator, SYSTEM, key};
 
 /// The kind of a pod's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +47,18 @@ pub struct Workload {
     /// Whether its pods share a `ReadWriteOnce` volume, which only one node can attach at a time.
     #[serde(default)]
     pub shares_volume: bool,
+    /// Whether its pods have a persistent volume that only the first of `nodes` can reach.
+    #[serde(default)]
+    pub has_local_volume: bool,
+    /// Whether its pods have the restart policy `Never`, so that they fail when their engine stops.
+    #[serde(default)]
+    pub never_restarts: bool,
+    /// Whether its image does not exist, so that no pod ever starts.
+    #[serde(default)]
+    pub lacks_image: bool,
+    /// Set if a custom resource takes the place of the StatefulSet.
+    #[serde(default)]
+    pub operator: Option<Operator>,
     /// Whether its pods have a finalizer. It is never removed, so terminated pods remain listed.
     pub has_finalizer: bool,
     /// Whether its pods require the first of `nodes`, and tolerate that it is cordoned.
@@ -96,6 +108,10 @@ impl Workload {
             nodes: Vec::new(),
             has_empty_dir: false,
             shares_volume: false,
+            has_local_volume: false,
+            never_restarts: false,
+            lacks_image: false,
+            operator: None,
             has_finalizer: false,
             is_pinned: false,
             grace: Duration::from_secs(30),
