@@ -52,6 +52,8 @@ pub(crate) struct Slot {
     pub(crate) node: String,
     /// The name of a pod.
     pub(crate) pod: String,
+    /// Identifies the template of a pod, if its controller labels it.
+    pub(crate) revision: Option<String>,
     /// Identifies the current attempt to run the replica. `None` if the swarm has created none.
     pub(crate) attempt: Option<String>,
     /// The id of the task or container, if it is ready.
@@ -300,6 +302,18 @@ impl Workload {
         pending
             .map(|slot| &slot.node)
             .filter(|node| !self.ready.contains_key(*node))
+    }
+
+    /// Returns the pods that are not ready, although the same template works, and only on other nodes.
+    /// The pods of a failed release are not ready anywhere, which says nothing about their nodes.
+    pub(crate) fn lagging_pods(&self) -> impl Iterator<Item = &Slot> {
+        let ready = self.slots.values().filter(|slot| slot.ready.is_some());
+        let working = BTreeSet::from_iter(ready.map(|slot| &slot.revision));
+        self.slots.values().filter(move |slot| {
+            slot.is_pending()
+                && !self.ready.contains_key(&slot.node)
+                && working.contains(&slot.revision)
+        })
     }
 
     /// Returns the name of a node in [`Self::ready`] and [`Self::slots`].

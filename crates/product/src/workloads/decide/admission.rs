@@ -113,7 +113,7 @@ impl Ledger {
 
     /// Permits the outage of a workload after a wait for [`Obstacle::Starting`].
     pub(crate) fn permit_outage(&mut self, key: WorkloadKey) {
-        self.disruption.outages.insert(key, Outage::Always);
+        self.disruption.outages.insert(key, Outage::AfterWait);
     }
 
     /// Returns whether a node has a replica that works. Stopping any other does no harm, and may repair it.
@@ -428,7 +428,7 @@ impl Candidate<'_> {
             // The spare is on a node that is down now, so waiting avoids the outage.
             _ if self.ledger.statuses.has_downtimes() => Some(Obstacle::Queued(reason)),
             _ if self.ledger.waived.contains_key(key) => None,
-            Some(Outage::Always) => None,
+            Some(Outage::Always | Outage::AfterWait) => None,
             Some(Outage::WithoutDrain) if !drains => None,
             // Even an announced outage is unnecessary if a spare is about to be ready.
             Some(Outage::IfIncomplete) => (workload.is_starting && is_incomplete)

@@ -31,6 +31,9 @@ pub(crate) struct Baseline {
     pub(crate) is_slow: bool,
     #[serde(skip_serializing_if = "Not::not")]
     pub(crate) has_health_check: bool,
+    /// The number of its pods, if all were ready. Otherwise, further pods may be unready by design.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) size: Option<usize>,
 }
 
 impl Baseline {
@@ -40,6 +43,9 @@ impl Baseline {
         baseline.must_last =
             baseline.may_finish && !baseline.is_slow && !now.is_periodic && now.total() > 1;
         baseline.may_finish |= now.is_periodic && !is_server(now);
+        if matches!(now.kind, Kind::Pods(_)) && now.total() == now.desired {
+            baseline.size = Some(now.desired);
+        }
         let is_looping = |slot: &Slot| match slot.pattern {
             Pattern::CrashLoop => true,
             // The run could not wait for the next attempt.
@@ -65,7 +71,13 @@ impl Baseline {
             must_last: false,
             is_slow,
             has_health_check: now.has_health_check,
+            size: None,
         }
+    }
+
+    /// Returns whether a workload has gained pods, so that the number of ready ones can hide a broken node.
+    pub(crate) fn has_grown(&self, now: &Workload) -> bool {
+        self.size.is_some_and(|size| now.desired > size)
     }
 
     pub(crate) fn all_crash(&self, now: &Workload) -> bool {

@@ -31,6 +31,8 @@ pub(crate) struct PlannedDisruption {
 pub(crate) enum Outage {
     /// It lacked replicas in the plan. One that is starting is awaited first.
     IfIncomplete,
+    /// That wait is over. Pods are still evicted one at a time, because their replacements may hang, too.
+    AfterWait,
     WithoutDrain,
     Always,
 }

@@ -6,6 +6,7 @@ use super::baseline::Baseline;
 use super::findings::Evidence;
 use super::ledger::{Ledger, NodeEntry, scope};
 use super::record::{Entry, Excuse};
+use super::shortfall::Shortfall;
 use super::sightings::PROVEN;
 use super::verdict::SETTLE_TIME;
 use crate::workloads::ids::{EntryId, KubeName, NodeId};
@@ -46,6 +47,9 @@ impl Ledger {
             // Upgrades of MKE restart its core pods, and the successor of a crashing pod cannot be told from the others.
             let is_erratic = matches!(now.kind, Kind::Pods(_))
                 && (now.is_vendor && !now.is_add_on || !baseline.looping.is_empty());
+            if baseline.has_grown(now) && !is_erratic {
+                self.reopen_where_lagging(now);
+            }
             for slot in now.slots.values() {
                 for exit in &slot.exits {
                     if !self.take_exit(now, exit) {
@@ -133,6 +137,41 @@ impl Ledger {
                 self.reopen(&node, now);
             }
         }
+    }
+
+    /// Opens the entries of a workload on the changed nodes on which its new pods are not ready. A pod that
+    /// hangs never exits, so it leaves no failure.
+    fn reopen_where_lagging(&mut self, now: &Workload) {
+        for slot in now.lagging_pods() {
+            let changed = self
+                .node_entry(now, &slot.node)
+                .filter(|one| one.has_change && !self.statuses.is_away(one.id()));
+            let Some(node) = changed.map(|one| one.id().clone()) else {
+                continue;
+            };
+            // Each pod counts once, so that an entry which an override has closed stays closed.
+            if self
+                .counted
+                .entry(slot.node.clone())
+                .or_default()
+                .insert(slot.pod.clone())
+            {
+                self.reopen(&node, now);
+            }
+        }
+    }
+
+    /// Describes a workload whose pods work on other nodes, but are not ready on a changed one.
+    pub(crate) fn describe_lag(&self, now: &Workload) -> Option<Shortfall> {
+        let mut nodes = now
+            .lagging_pods()
+            .filter_map(|slot| self.node_entry(now, &slot.node));
+        let node_entry = nodes.find(|one| one.has_change)?;
+        Some(Shortfall::of_lag(
+            now,
+            self.name(node_entry.id()),
+            &self.changed_hosts(&[node_entry]),
+        ))
     }
 
     /// Finds a node by the name that the orchestrator of a workload uses.

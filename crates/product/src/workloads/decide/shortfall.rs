@@ -111,6 +111,21 @@ impl Shortfall {
         this
     }
 
+    /// Describes pods that are not ready on the changed `host`.
+    pub(super) fn of_lag(now: &Workload, host: &str, changed: &BTreeSet<&str>) -> Self {
+        let cause = now.problem.as_ref().map(|cause| format!(": {cause}"));
+        Self {
+            name: now.stable_name().to_owned(),
+            source: now.kind.source(),
+            text: format!(
+                "{now} has no ready replica on {host}{}",
+                cause.unwrap_or_default()
+            ),
+            remedy: wait_or_revert(now, changed, host),
+            suspects: [host.to_owned()].into(),
+        }
+    }
+
     fn describe(
         &mut self,
         case: &Case<'_>,
@@ -162,6 +177,15 @@ impl Shortfall {
         } else {
             format!("{now} has {} of {expected} replicas ready", now.total())
         };
+        if self.source == Source::Kubernetes && now.unready_nodes().next().is_some() {
+            let changed = changed();
+            if now
+                .unready_nodes()
+                .any(|node| changed.contains(names.translate(now, node).as_str()))
+            {
+                self.remedy = wait_or_revert(now, &changed, &host);
+            }
+        }
         if let Some(cause) = self.diagnose(case, verdict, now, &host, changed) {
             self.text = format!("{}: {cause}", self.text);
         }
@@ -310,6 +334,15 @@ fn revert(changed: &BTreeSet<&str>, failed_on: &str) -> String {
         "revert or correct the change on {}, and on any other host that has had it in an earlier run",
         Vec::from_iter(changed.iter().copied()).join(", ")
     )
+}
+
+/// Returns the advice for pods that are not ready on a changed node. They may be slow, or lack their network.
+fn wait_or_revert(now: &Workload, changed: &BTreeSet<&str>, host: &str) -> Remedy {
+    Remedy::Advice(format!(
+        "see {}. If the pods are only slow, `--drain-timeout` gives workloads more time. Otherwise, {}",
+        inspect(now),
+        revert(changed, host)
+    ))
 }
 
 /// Returns whether a drain has moved a pod that is not ready.

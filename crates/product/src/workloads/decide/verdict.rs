@@ -88,6 +88,7 @@ impl Case<'_> {
                 Verdict::Failing
             }
             Ok(Some(now)) if self.fails_here(now) && !self.entry.is_in_doubt() => Verdict::Avoided,
+            Ok(Some(now)) if self.lags_here(now) => Verdict::Lacking,
             Ok(Some(now)) if self.stays_ready(now) && self.is_delayed(now) => Verdict::Delayed,
             Ok(Some(now)) if self.stays_ready(now) => Verdict::Back,
             Ok(Some(now)) if self.has_enough(now, |slot| slot.ready.is_some()) => Verdict::Unstable,
@@ -223,6 +224,12 @@ impl Case<'_> {
         let works =
             |slot: &Slot| slot.ready.is_some() || self.baseline.has_finished(slot, self.stopped);
         self.entry.failures() >= REPEATED && !now.slots_on(self.node_ref).any(works)
+    }
+
+    fn lags_here(&self, now: &Workload) -> bool {
+        self.presence != Presence::Away
+            && self.baseline.has_grown(now)
+            && now.lagging_pods().any(|slot| self.is_here(now, slot))
     }
 
     fn is_unwanted(&self, now: &Workload) -> bool {

@@ -18,6 +18,9 @@ use crate::workloads::model::{
 /// The label that a Deployment gives to the pods of each of its ReplicaSets.
 const TEMPLATE_HASH: &str = "pod-template-hash";
 
+/// The same for the revisions of a StatefulSet.
+const REVISION_HASH: &str = "controller-revision-hash";
+
 /// The label that all pods of all StatefulSets have.
 const STATEFUL_POD: &str = "statefulset.kubernetes.io/pod-name";
 
@@ -80,6 +83,9 @@ fn slot(pod: &Pod, now: u64) -> Option<Slot> {
     Some(Slot {
         node: node.to_owned(),
         pod: pod.metadata.name.clone(),
+        revision: [TEMPLATE_HASH, REVISION_HASH]
+            .iter()
+            .find_map(|label| pod.metadata.labels.get(*label).cloned()),
         attempt: Some(attempt(restarts)),
         ready: pod.serves_on().map(|_| pod.container().to_owned()),
         age: pod.containers().filter_map(|one| one.age(now)).min(),

@@ -59,7 +59,8 @@ impl Pace {
     }
 }
 
-/// Explains a drain that has timed out, if its paced pods have failed during another outage.
+/// Explains a drain that has timed out, if its paced pods have failed during another outage, or are not
+/// ready on a changed node.
 pub(crate) async fn explain_stall(
     cx: &Context<ClusterDomain>,
     node: &Node,
@@ -70,11 +71,12 @@ pub(crate) async fn explain_stall(
         .ok()?;
     let state = cx.run.cache::<State>();
     let node = NodeId::new(&node.id);
-    let stalled = Vec::from_iter(
-        paced
-            .values()
-            .filter_map(|now| state.ledger().describe_excuse(&node, now)),
-    );
+    let stalled = Vec::from_iter(paced.values().filter_map(|now| {
+        let ledger = state.ledger();
+        ledger
+            .describe_excuse(&node, now)
+            .or_else(|| ledger.describe_lag(now))
+    }));
     let names = stalled.iter().map(|one| one.name.as_str());
     (!stalled.is_empty()).then(|| Failure {
         // No `--skip-check` ends the pacing.
