@@ -1,12 +1,13 @@
 //! A client for the parts of MKE's Kubernetes API that launchpad needs.
 //!
 //! `connect` and `client` authenticate it. `objects`, `container_status` and `placement` interpret
-//! its nodes and pods.
+//! its nodes and pods. `owners` reads the controllers that are not built in.
 
 mod client;
 pub(crate) mod connect;
 pub(crate) mod container_status;
 pub(crate) mod objects;
+pub(crate) mod owners;
 mod placement;
 
 use std::collections::BTreeMap;

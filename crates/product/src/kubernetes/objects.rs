@@ -62,6 +62,8 @@ pub(crate) struct Metadata {
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Owner {
+    #[serde(default, rename = "apiVersion")]
+    pub(crate) api_version: String,
     pub(crate) kind: String,
     #[serde(default)]
     pub(crate) name: String,

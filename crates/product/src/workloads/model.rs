@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::kubernetes::owners::OwnerType;
 use crate::run::Run;
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 use crate::workloads::service_spec::ServiceSpec;
@@ -129,6 +130,12 @@ pub(crate) struct Controller {
     pub(crate) label: Label,
     /// Whether it is a ReplicaSet or a StatefulSet, whose desired size can be read.
     pub(crate) has_size: bool,
+    /// The type of any other controller, such as the custom resource of an operator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) owner: Option<Box<OwnerType>>,
+    /// The hashes of the other ReplicaSets of a Deployment whose rollout is unfinished.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) other_hashes: BTreeSet<String>,
 }
 
 /// The label by which the pods of a controller are listed.
@@ -224,6 +231,10 @@ impl Workload {
             ..Self::default()
         };
         new.revisions = new.hash().into_iter().cloned().collect();
+        if let Kind::Pods(controller) = &new.kind {
+            new.revisions
+                .extend(controller.other_hashes.iter().cloned());
+        }
         new
     }
 
@@ -245,6 +256,19 @@ impl Workload {
     pub(crate) fn stable_name(&self) -> &str {
         let without = |hash| self.name.strip_suffix(&format!("-{hash}"));
         self.hash().and_then(without).unwrap_or(&self.name)
+    }
+
+    /// Stores all revisions in the kind, so that a record finds the pods of each of them again.
+    pub(crate) fn note_revisions(&mut self) {
+        let others = self
+            .revisions
+            .iter()
+            .filter(|one| Some(*one) != self.hash())
+            .cloned()
+            .collect();
+        if let Kind::Pods(controller) = &mut self.kind {
+            controller.other_hashes = others;
+        }
     }
 
     fn hash(&self) -> Option<&String> {

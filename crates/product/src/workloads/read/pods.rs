@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use phase::Failure;
 
 use crate::kubernetes::objects::{Owner, Pod};
+use crate::kubernetes::owners::OwnerType;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
 use crate::run::failure::Classify as _;
@@ -44,7 +45,12 @@ pub(crate) fn group(run: &Run, pods: &[Pod]) -> Workloads {
     let mut workloads = Workloads::new();
     for (pod, mut new) in pods.iter().filter_map(|pod| Some((pod, workload(pod)?))) {
         let revision = new.revisions.pop_first();
-        let workload = workloads.entry(new.key()).or_insert(new);
+        let workload = workloads.entry(new.key()).or_insert_with(|| new.clone());
+        // The plan should name the ReplicaSet that serves, and not that of a stuck rollout.
+        if pod.serves_on().is_some() && workload.slots.values().all(|slot| slot.ready.is_none()) {
+            workload.name = new.name;
+            workload.kind = new.kind;
+        }
         workload.revisions.extend(revision);
         workload.is_starting |= pod.is_starting();
         workload.is_periodic |= pod.containers().any(|one| one.recycles(now));
@@ -56,7 +62,10 @@ pub(crate) fn group(run: &Run, pods: &[Pod]) -> Workloads {
             workload.problem = pod.problem();
         }
     }
-    workloads.values_mut().for_each(Workload::count_ready);
+    for workload in workloads.values_mut() {
+        workload.count_ready();
+        workload.note_revisions();
+    }
     workloads
 }
 
@@ -156,6 +165,7 @@ fn kind(pod: &Pod, owner: &Owner) -> Kind {
         return Kind::DaemonSet;
     }
     let labels = &pod.metadata.labels;
+    let has_size = matches!(owner.kind.as_str(), "ReplicaSet" | "StatefulSet");
     Kind::Pods(Controller {
         namespace: pod.metadata.namespace.clone(),
         label: match labels.get(TEMPLATE_HASH) {
@@ -163,7 +173,9 @@ fn kind(pod: &Pod, owner: &Owner) -> Kind {
             None if labels.contains_key(STATEFUL_POD) => Label::StatefulPod,
             None => Label::Neither,
         },
-        has_size: matches!(owner.kind.as_str(), "ReplicaSet" | "StatefulSet"),
+        has_size,
+        owner: (!has_size).then(|| Box::new(OwnerType::of(owner))),
+        other_hashes: BTreeSet::new(),
     })
 }
 
@@ -179,13 +191,20 @@ pub(crate) async fn refresh(
     // Pods can be missing because their controller was scaled down or updated, or cannot create them.
     for (key, now) in workloads
         .iter_mut()
-        .filter(|(key, now)| now.desired < known[*key].desired)
+        .filter(|(key, now)| may_lack_pods(now, known[*key].desired))
     {
         let resource = match &now.kind {
             Kind::Pods(Controller {
-                has_size: false, ..
+                has_size: false,
+                owner,
+                ..
             }) => {
-                now.desired = known[key].desired;
+                let size = match owner {
+                    Some(owner) => kubernetes.owner_size(owner, &now.name).await?,
+                    None => None,
+                };
+                // An owner can have more pods than its scale counts.
+                now.desired = size.unwrap_or(known[key].desired).max(now.desired);
                 continue;
             }
             Kind::Pods(Controller {
@@ -208,6 +227,13 @@ pub(crate) async fn refresh(
         workloads.insert(key, now);
     }
     Ok(workloads)
+}
+
+/// Returns whether the controllers must be read. Their list is large, so pods that are merely starting
+/// are no reason. The failing pods of one ReplicaSet can make up the number while another one serves.
+fn may_lack_pods(now: &Workload, expected: usize) -> bool {
+    now.desired < expected
+        || now.total() < expected && !now.revisions.is_empty() && now.failing().next().is_some()
 }
 
 /// Takes the desired number from the controllers, and adds the other ReplicaSets of a Deployment.
@@ -293,6 +319,8 @@ mod tests {
             namespace: namespace.to_owned(),
             label,
             has_size: true,
+            owner: None,
+            other_hashes: BTreeSet::new(),
         });
         let controllers =
             controllers.map(|one| Workload::new(String::new(), Kind::Pods(one), false));

@@ -172,6 +172,8 @@ fn crashes_count_for_the_pods_of_an_add_on_but_not_for_those_of_mke_itself() {
         namespace: "ingress".to_owned(),
         label: Label::Neither,
         has_size: true,
+        owner: None,
+        other_hashes: [].into(),
     });
     for (is_add_on, failures) in [(true, 1), (false, 0)] {
         let mut trial = Trial::after(kind.clone(), restarting("any"), HEALTHY);
