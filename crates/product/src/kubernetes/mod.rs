@@ -1,7 +1,8 @@
 //! A client for the parts of MKE's Kubernetes API that launchpad needs.
 //!
 //! `connect` and `client` authenticate it. `objects`, `container_status` and `placement` interpret
-//! its nodes and pods. `owners` reads the controllers that are not built in.
+//! its nodes and pods. `owners` reads the controllers that are not built in, and `volumes` the
+//! persistent volumes.
 
 mod client;
 pub(crate) mod connect;
@@ -9,6 +10,7 @@ pub(crate) mod container_status;
 pub(crate) mod objects;
 pub(crate) mod owners;
 mod placement;
+pub(crate) mod volumes;
 
 use std::collections::BTreeMap;
 

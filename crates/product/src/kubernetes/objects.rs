@@ -86,8 +86,21 @@ struct PodSpec {
     restart_policy: Option<String>,
     #[serde(flatten)]
     placement: Placement,
-    volumes: Vec<BTreeMap<String, IgnoredAny>>,
+    volumes: Vec<PodVolume>,
     containers: Vec<ContainerSpec>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PodVolume {
+    empty_dir: Option<IgnoredAny>,
+    persistent_volume_claim: Option<Claim>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Claim {
+    claim_name: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -201,9 +214,16 @@ impl Pod {
 
     /// Returns the controller, unless the pod runs to completion, as that of a Job does, or is static.
     pub(crate) fn replicator(&self) -> Option<&Owner> {
-        let policy = self.spec.restart_policy.as_deref().unwrap_or("Always");
-        self.owner()
-            .filter(|owner| policy == "Always" && !matches!(owner.kind.as_str(), "Job" | "Node"))
+        self.owner().filter(|owner| {
+            !self.runs_to_completion() && !matches!(owner.kind.as_str(), "Job" | "Node")
+        })
+    }
+
+    pub(crate) fn runs_to_completion(&self) -> bool {
+        self.spec
+            .restart_policy
+            .as_deref()
+            .is_some_and(|policy| policy != "Always")
     }
 
     pub(crate) fn owner(&self) -> Option<&Owner> {
@@ -279,18 +299,18 @@ impl Pod {
     }
 
     pub(crate) fn has_empty_dir(&self) -> bool {
-        self.has_volume("emptyDir")
+        self.spec.volumes.iter().any(|one| one.empty_dir.is_some())
     }
 
     pub(crate) fn has_claim(&self) -> bool {
-        self.has_volume("persistentVolumeClaim")
+        self.claims().next().is_some()
     }
 
-    fn has_volume(&self, kind: &str) -> bool {
+    pub(super) fn claims(&self) -> impl Iterator<Item = &String> {
         self.spec
             .volumes
             .iter()
-            .any(|volume| volume.contains_key(kind))
+            .filter_map(|one| Some(&one.persistent_volume_claim.as_ref()?.claim_name))
     }
 }
 

@@ -39,7 +39,7 @@ struct NodeAffinity {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Selector {
+pub(super) struct Selector {
     node_selector_terms: Vec<Term>,
 }
 
@@ -106,15 +106,21 @@ impl Placement {
                 || taint.key == CORDON
                 || self.tolerations.iter().any(tolerates)
         };
+        self.node_selector.iter().all(has_label)
+            && taints.iter().all(is_tolerated)
+            && self.affinity.node_affinity.required.allows(name, labels)
+    }
+}
+
+impl Selector {
+    pub(super) fn allows(&self, name: &String, labels: &BTreeMap<String, String>) -> bool {
         let matches = |term: &Term| {
             let mut expressions = term.match_expressions.iter();
             expressions.all(|one| one.holds(labels.get(&one.key)))
                 && term.match_fields.iter().all(|one| one.holds(Some(name)))
         };
-        let terms = &self.affinity.node_affinity.required.node_selector_terms;
-        self.node_selector.iter().all(has_label)
-            && taints.iter().all(is_tolerated)
-            && (terms.is_empty() || terms.iter().any(matches))
+        let terms = &self.node_selector_terms;
+        terms.is_empty() || terms.iter().any(matches)
     }
 }
 

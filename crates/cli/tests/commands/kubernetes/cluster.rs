@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::control_plane::{Client, wait_until};
 use super::kubelet::{self, Probes};
 use super::scenarios::Scenario;
-use super::volumes;
+use super::{operator, volumes};
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
@@ -79,6 +79,31 @@ impl Cluster {
             replicas,
             ..Workload::new(Kind::ReplicaSet, name)
         }];
+        self.settle();
+    }
+
+    /// Scales a ReplicaSet or a custom resource. `None` deletes the custom resource.
+    pub(super) fn resize(&mut self, name: &str, replicas: Option<usize>) {
+        let workload = self
+            .workloads
+            .iter_mut()
+            .find(|one| one.name == name)
+            .unwrap();
+        workload.replicas = replicas.unwrap_or(0);
+        let path = match workload.operator {
+            Some(_) => format!("{}/{name}", operator::collection(workload)),
+            None => format!(
+                "/apis/apps/v1/namespaces/{}/replicasets/{name}",
+                workload.namespace
+            ),
+        };
+        if replicas.is_some() {
+            let scale = json!({ "spec": { "replicas": replicas } });
+            self.client
+                .expect("PATCH", &format!("{path}/scale"), &scale);
+        } else {
+            self.client.expect("DELETE", &path, &Value::Null);
+        }
         self.settle();
     }
 
@@ -174,13 +199,19 @@ impl Cluster {
     fn settle(&self) {
         wait_until(|| {
             let (nodes, mut pods) = (self.list("/api/v1/nodes"), self.list("/api/v1/pods"));
+            for workload in self.workloads.iter().filter(|one| one.operator.is_some()) {
+                operator::reconcile(&self.client, workload, &pods)?;
+            }
             let exists = |name: &Value| nodes.iter().any(|one| one["metadata"]["name"] == *name);
             let is_terminating = |pod: &Value| pod["metadata"]["deletionTimestamp"].is_string();
             let busy = pods.iter().filter(|pod| self.run_pod(pod, &pods)).count();
             if busy > 0 {
                 return Err(format!("{busy} pods are not running yet: {pods:?}"));
             }
-            pods.retain(|pod| !is_terminating(pod) && exists(&pod["spec"]["nodeName"]));
+            pods.retain(|pod| {
+                !is_terminating(pod)
+                    && (exists(&pod["spec"]["nodeName"]) || volumes::is_stranded(pod))
+            });
             let count = |app: &Value| {
                 let own = |pod: &&Value| pod["metadata"]["labels"]["app"] == *app;
                 pods.iter().filter(own).count()
@@ -214,7 +245,7 @@ impl Cluster {
     /// Does what a kubelet would do with a pod. Returns whether the pod is still changing.
     fn run_pod(&self, pod: &Value, all: &[Value]) -> bool {
         let Some(node) = pod["spec"]["nodeName"].as_str() else {
-            return true;
+            return !volumes::is_stranded(pod);
         };
         if let Some(probes) = self.probes_of(node) {
             return probes.is_changing(pod);
@@ -275,7 +306,8 @@ impl Cluster {
             .workloads
             .iter()
             .find(|one| pod["metadata"]["labels"]["app"] == *one.name)?;
-        if workload.crashes.is_none() && workload.on_broken_node.is_none() {
+        if workload.crashes.is_none() && workload.on_broken_node.is_none() && !workload.lacks_image
+        {
             return None;
         }
         let now = self.clock.1 + self.clock.0.elapsed();
@@ -291,7 +323,8 @@ impl Cluster {
         let (namespace, name) = (&workload.namespace, &workload.name);
         let created = json!({ "metadata": { "name": namespace } });
         self.try_send("POST", "/api/v1/namespaces", &created);
-        let labels = json!({ "app": name, "scenario": self.scenario });
+        let mut labels = json!(workload.labels);
+        labels["scenario"] = json!(self.scenario);
         let mut pod = json!({
             "containers": [{ "name": name, "image": name }],
             "nodeSelector": { "scenario": self.scenario },
@@ -299,14 +332,21 @@ impl Cluster {
         if workload.has_empty_dir {
             pod["volumes"] = json!([{ "name": "scratch", "emptyDir": {} }]);
         }
-        if workload.shares_volume {
-            pod["volumes"] = volumes::create(&self.client, namespace);
+        if workload.never_restarts {
+            pod["restartPolicy"] = json!("Never");
+        }
+        if workload.shares_volume || workload.has_local_volume {
+            let node = workload.has_local_volume.then_some(first);
+            pod["volumes"] = volumes::create(&self.client, namespace, node);
         }
         if workload.is_pinned {
             pod["nodeSelector"]["name"] = json!(first);
             pod["tolerations"] = json!([{ "operator": "Exists" }]);
         }
         let template = |pod| json!({ "metadata": { "labels": labels }, "spec": pod });
+        if workload.operator.is_some() {
+            return operator::create(&self.client, workload, &template(pod));
+        }
         let selector = json!({ "matchLabels": labels });
         let mut set = json!({ "selector": selector, "template": template(pod.clone()) });
         if workload.kind != Kind::DaemonSet {

@@ -3,13 +3,17 @@
 //!
 //! `control_plane` starts the real servers, `cluster` stands in for their kubelets, `volumes` for a
 //! storage driver, and `scenarios` lists the cases. `kubelet` has one rollout with a real kubelet,
-//! and `breaking` one that breaks pods.
+//! and `breaking` one that breaks pods. `controllers` has workloads that change during a rollout, with
+//! `operator` as the stand-in for an operator, and `stranded` has pods that cannot return.
 
 mod breaking;
 mod cluster;
 mod control_plane;
+mod controllers;
 mod kubelet;
+mod operator;
 mod scenarios;
+mod stranded;
 mod volumes;
 
 use std::collections::BTreeSet;
@@ -109,7 +113,12 @@ async fn outcome(index: usize, scenario: &Scenario, real: Option<&Client>) -> St
 }
 
 /// Starts the workloads of a scenario on the first worker.
-fn populate(site: &Site, scenario: &Scenario, first: &str, real: Option<&Client>) {
+fn populate(
+    site: &Site,
+    scenario: &Scenario,
+    first: &str,
+    real: Option<&Client>,
+) -> Option<Arc<Mutex<Cluster>>> {
     let now = crate::EPOCH + site.fleet.elapsed();
     let is_stalled = scenario.trouble == Trouble::NamespaceIsStalled;
     with(site, |kubernetes| {
@@ -125,7 +134,7 @@ fn populate(site: &Site, scenario: &Scenario, first: &str, real: Option<&Client>
             if is_stalled {
                 kubernetes.stall_namespace(scenarios::STALLED);
             }
-            return;
+            return None;
         };
         let mut kubelets = kubernetes.kubelets();
         kubelets.retain(|kubelet| kubelet.node == first);
@@ -134,9 +143,11 @@ fn populate(site: &Site, scenario: &Scenario, first: &str, real: Option<&Client>
             cluster.stall_namespace(scenarios::STALLED);
         }
         let cluster = Arc::new(Mutex::new(cluster));
+        let shared = Arc::clone(&cluster);
         kubernetes
-            .forward_to(move |request, kubelets| cluster.lock().unwrap().answer(request, kubelets));
-    });
+            .forward_to(move |request, kubelets| shared.lock().unwrap().answer(request, kubelets));
+        Some(cluster)
+    })
 }
 
 async fn cause_trouble(site: &Site, trouble: Trouble, node: &'static str) {

@@ -12,12 +12,18 @@ const ATTACHMENTS: &str = "/apis/storage.k8s.io/v1/volumeattachments";
 pub(super) const MANAGED: &str = "volumes.kubernetes.io/controller-managed-attach-detach";
 
 /// Creates a volume and its claim, both named after the namespace. Returns the `volumes` of a pod.
-pub(super) fn create(client: &Client, namespace: &str) -> Value {
+/// With `node`, no other node can reach the volume.
+pub(super) fn create(client: &Client, namespace: &str, node: Option<&str>) -> Value {
     let (metadata, size) = (json!({ "name": namespace }), json!({ "storage": "1Gi" }));
-    let volume = json!({ "metadata": metadata, "spec": {
+    let mut volume = json!({ "metadata": metadata, "spec": {
         "accessModes": ["ReadWriteOnce"], "capacity": size,
         "csi": { "driver": DRIVER, "volumeHandle": namespace },
     } });
+    if let Some(node) = node {
+        let term =
+            json!({ "matchExpressions": [{ "key": "name", "operator": "In", "values": [node] }] });
+        volume["spec"]["nodeAffinity"] = json!({ "required": { "nodeSelectorTerms": [term] } });
+    }
     client.expect("POST", "/api/v1/persistentvolumes", &volume);
     let claim = json!({ "metadata": metadata, "spec": {
         "accessModes": ["ReadWriteOnce"], "resources": { "requests": size }, "volumeName": namespace,
@@ -59,6 +65,14 @@ pub(super) fn is_refused(client: &Client, pod: &Value, pods: &[Value]) -> bool {
     let path = format!("/api/v1/events?fieldSelector=involvedObject.uid%3D{uid}");
     let events = client.expect("GET", &path, &Value::Null);
     pods.iter().any(holds) && events.to_string().contains("Multi-Attach error")
+}
+
+/// Returns whether the scheduler has found no node for a pod with a claim, because of a cordon.
+pub(super) fn is_stranded(pod: &Value) -> bool {
+    claim(pod).is_some()
+        && pod["status"]["conditions"]
+            .to_string()
+            .contains("were unschedulable")
 }
 
 fn claim(pod: &Value) -> Option<&str> {

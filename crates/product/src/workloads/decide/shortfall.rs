@@ -8,7 +8,7 @@ use phase::Failure;
 use super::names::Names;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::check_id::CheckId;
-use crate::workloads::model::{Controller, Kind, Label, Slot, Source, Workload};
+use crate::workloads::model::{Controller, Kind, Label, Presence, Slot, Source, Workload};
 use crate::workloads::service_spec::ServiceSpec;
 use crate::workloads::text::{AWAIT_DELAY, MAX_NAMED, list};
 
@@ -263,6 +263,8 @@ impl Shortfall {
                 );
             }
             self.remedy = Remedy::Advice(advice);
+        } else if let Some(advice) = uncordon(case, now) {
+            self.remedy = Remedy::Advice(advice);
         }
         let stored = case
             .entry
@@ -353,6 +355,16 @@ fn has_moved(case: &Case<'_>, now: &Workload) -> bool {
             .others
             .iter()
             .any(|(entry, _, is_away)| *is_away && entry.is_last)
+}
+
+/// Returns the advice for a pod with a volume, if the scheduler names a cordon as a reason why it has no node.
+fn uncordon(case: &Case<'_>, now: &Workload) -> Option<String> {
+    let node = rig::shell::show([now.node_name(case.node_ref)?]);
+    let is_held = now.has_claim && now.problem.as_ref()?.contains("were unschedulable");
+    // launchpad lifts its own cordon, once that is safe.
+    (is_held && case.presence != Presence::Away).then(|| {
+format!("see {}. If you have cordoned {node}, and the pod's volume is there, run `kubectl uncordon {node}`", inspect(now))
+})
 }
 
 /// Says how to move a failing pod that has no ready sibling. Kubernetes never does that by itself.

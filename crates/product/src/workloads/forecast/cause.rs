@@ -67,6 +67,9 @@ causes! {
     NoNode "no-node" Warning(CheckId::WillNotReturn),
         "replicas for which no node is left will not return"
         MAKE_ROOM;
+    StrandedVolume "stranded-volume" Warning(CheckId::WillNotReturn),
+        "pods will not return if no schedulable node can reach their persistent volume"
+        "if their node is cordoned, run `kubectl uncordon NODE` first; if it is removed, move their data first";
     LeftBehind "plain-container" Warning(CheckId::WillNotReturn),
         "plain containers do not move, and leave the cluster with their node"
         "start those that you need on another host first, with their data";
@@ -102,6 +105,9 @@ causes! {
         "let them complete first, or raise `--drain-timeout`";
     InterruptedJob "interrupted-job" Warning(CheckId::RunningJob),
         "running jobs are interrupted, which may count as a failure"
+        "let them complete first";
+    UnownedPod "unowned-pod" Warning(CheckId::RunningJob),
+        "one-time pods without a controller are interrupted if their engine stops, and may never run again"
         "let them complete first";
     StaysStopped "no-restart-policy" Outage,
         "plain containers without a restart policy stay stopped after their engine restarts"

@@ -7,12 +7,14 @@ use tokio::time::Instant;
 use super::cause::Cause;
 use super::{Forecast, Interruptions};
 use crate::kubernetes::objects::{Budget, KubeNode, Pod};
+use crate::kubernetes::volumes::Volumes;
 use crate::kubernetes::{Kubernetes, KubernetesError};
 use crate::run::Run;
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::model::{Workload, Workloads};
 use crate::workloads::read::pods;
+use crate::workloads::text::list;
 use crate::workloads::wait::state::State;
 
 /// The nodes of Kubernetes, and the names of those that a plan takes down.
@@ -24,7 +26,10 @@ struct Cluster<'a> {
     restarted: BTreeSet<&'a str>,
     /// The nodes on which a command of the operator may restart the engine.
     commanded: BTreeSet<&'a str>,
+    /// The nodes that are drained for work on their host, and then return.
+    drained: BTreeSet<&'a str>,
     budgets: Vec<Budget>,
+    volumes: Volumes,
     /// Whether the plan adds nodes, whose labels and taints are not known yet.
     gains_nodes: bool,
 }
@@ -73,6 +78,9 @@ pub(super) async fn add(
         cluster
             .restarted
             .extend((*interruption == Interruption::Restart).then_some(name));
+        if *interruption == Interruption::Drain {
+            cluster.drained.insert(name);
+        }
         if *interruption == Interruption::Removal {
             cluster.remaining.retain(|one| one.metadata.name != name);
         }
@@ -80,6 +88,8 @@ pub(super) async fn add(
     if !cluster.evicted.is_empty() {
         cluster.budgets = kubernetes.budgets().await?;
     }
+    cluster.read_volumes(forecast, kubernetes, &all).await;
+    cluster.add_unowned(forecast, &all);
     let state = run.cache::<State>();
     let mut ledger = state.ledger();
     let mut workloads = pods::group(run, &all);
@@ -120,6 +130,60 @@ pub(super) async fn add(
 }
 
 impl Cluster<'_> {
+    /// Reads the volumes if the plan evicts a pod that has one. The rest of the forecast works without them.
+    async fn read_volumes(
+        &mut self,
+        forecast: &mut Forecast,
+        kubernetes: &Kubernetes,
+        all: &[Pod],
+    ) {
+        let evicted = all.iter().filter(|pod| {
+            pod.has_claim() && pod.node().is_some_and(|node| self.evicted.contains(node))
+        });
+        let names =
+            Vec::from_iter(evicted.filter_map(|pod| Some(pods::name(pod, pod.replicator()?))));
+        if names.is_empty() {
+            return;
+        }
+        match kubernetes.volumes().await {
+            Ok(volumes) => self.volumes = volumes,
+            Err(error) => {
+                for name in names {
+                    forecast.add(
+                        Cause::UnknownRule,
+                        &name,
+                        Some(format!("node affinity of its volume: {error}")),
+                    );
+                }
+            }
+        }
+    }
+
+    /// Adds the one-time pods without a controller, such as those of CI runners. A drain leaves them running.
+    fn add_unowned(&self, forecast: &mut Forecast, all: &[Pod]) {
+        let goes_down = |node| self.drained.contains(node) || self.restarted.contains(node);
+        for pod in all
+            .iter()
+            .filter(|pod| pod.owner().is_none() && pod.runs_to_completion())
+        {
+            if pod.node().is_some_and(goes_down) && !pod.is_vendor() {
+                forecast.add(Cause::UnownedPod, &pod.to_string(), None);
+            }
+        }
+    }
+
+    /// Returns whether the volume of a pod rules out all nodes that would otherwise take it.
+    fn is_stranded(&self, pod: &Pod) -> bool {
+        let mut accepting = self
+            .remaining
+            .iter()
+            .filter(|node| node.accepts(pod))
+            .peekable();
+        pod.has_claim()
+            && accepting.peek().is_some()
+            && !accepting.any(|node| self.volumes.allow(pod, node))
+    }
+
     /// Adds the risks of the pods of one controller, which are alike.
     fn add_risks(&self, forecast: &mut Forecast, name: &str, own: &[&Pod]) {
         let on = |nodes: &BTreeSet<&str>| {
@@ -164,7 +228,7 @@ impl Cluster<'_> {
                 slot.ready.is_some() && self.evicted.contains(slot.node.as_str())
             })
         }));
-        let mut accepting = self
+        let accepting = self
             .remaining
             .iter()
             .filter(|node| evicted.first().is_some_and(|pod| node.accepts(pod)));
@@ -176,6 +240,27 @@ impl Cluster<'_> {
             }
             forecast.disruption.limits.insert(id.clone(), room);
         }
+        let stranded = BTreeSet::from_iter(
+            evicted
+                .iter()
+                .filter(|pod| self.is_stranded(pod))
+                .filter_map(|pod| pod.node()),
+        );
+        if !stranded.is_empty() {
+            // The run still waits for these pods: the next drain could cost a database its quorum.
+            forecast.add(
+                Cause::StrandedVolume,
+                &workload.name,
+                Some(list(stranded.iter(), ", ")),
+            );
+            if workload.desired == 1 {
+                forecast.stops_workload = true;
+                return;
+            }
+        }
+        // With several pods, the volume of one says nothing about the places of the others.
+        let mut accepting =
+            accepting.filter(|node| workload.desired > 1 || self.volumes.allow(evicted[0], node));
         let is_gathered = workload.ready.len() == 1;
         let is_restarted = !workload.is_vendor
             && workload.ready.keys().any(|node| {
