@@ -160,6 +160,7 @@ checks! {
 
     // Workloads.
     WorkloadDown "workload-down" Skippable Run "a workload has not returned after maintenance of its host"
+    MissingMount "missing-mount" Skippable Run "a file system that workloads bind-mount has not returned after a reboot"
     WillNotReturn "will-not-return" Required Run "the run stops replicas that will not be replaced"
     MayNotReturn "may-not-return" Required Run "the restart policy of a service may keep its tasks from being replaced"
     PausedUpdate "paused-update" Required Run "tasks would be replaced with the specification of a failed update"

@@ -241,6 +241,23 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         });
         return next;
     }
+    if !remaining.unmounted.is_empty() {
+        let mut why = format!(
+            "The file systems of {} must be back first. ",
+            names(&remaining.unmounted)
+        );
+        let untouched = Vec::from_iter(remaining.untouched.drain(..).map(|id| run.name(id)));
+        if !untouched.is_empty() {
+            why += &format!(
+                "Then roll the remaining hosts, with `--only {}`. ",
+                untouched.join(",")
+            );
+        }
+        next.push(NextCommand {
+            why: format!("{why}To see which nodes are still drained"),
+            command: run.config.command_line(Suggest::Status),
+        });
+    }
     // The remaining hosts get no command of their own if it would be refused.
     let mut retry =
         "The command has not succeeded on these hosts. Check them; to run it there again"

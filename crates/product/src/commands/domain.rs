@@ -27,7 +27,7 @@ use crate::safety::{self, needs, preconditions};
 use crate::swarm::unlisted_nodes::is_slow;
 use crate::swarm::{install_settings, prune};
 use crate::workloads;
-use crate::workloads::wait::{all_workers, downtime};
+use crate::workloads::wait::{all_workers, downtime, mounts};
 
 #[async_trait]
 impl Domain for ClusterDomain {
@@ -166,12 +166,14 @@ impl Domain for ClusterDomain {
             }
             _ => downtime::admit(cx, steps, hosts).await?,
         };
+        Box::pin(mounts::admit(cx, steps, hosts)).await?;
         safety::etcd::admit(cx, steps, hosts, workloads).await
     }
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
-        workloads::wait::conclusion::finish_all(cx, hosts).await
+        workloads::wait::conclusion::finish_all(cx, hosts).await?;
+        Box::pin(mounts::finish(cx, hosts)).await
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {

@@ -28,6 +28,7 @@ use crate::msr;
 use crate::run::failure::{explain_briefly, last_lines};
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
+use crate::workloads::wait::mounts;
 
 pub struct Roll;
 
@@ -93,6 +94,7 @@ impl Upgrade for Roll {
         task: &Task,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
+        mounts::record(cx, id, hosts).await?;
         let facts = &hosts[id].facts;
         let result = match (task, Progress::of(&cx.run, id)) {
             (Task::Run { .. }, Stage::Untouched) => run_and_check(cx, id, facts).await,
@@ -116,6 +118,8 @@ impl Upgrade for Roll {
         }
         let ready = wait_until_ready(cx, id, task, hosts).await;
         ready.map_err(Failure::stopping_run)?;
+        let mounted = mounts::confirm(cx, id, hosts).await;
+        mounted.inspect_err(|_| Progress::set(&cx.run, id, Stage::Unmounted))?;
         Progress::set(&cx.run, id, Stage::Ready);
         Ok(())
     }
@@ -289,6 +293,7 @@ enum Stage {
     ShutdownScheduled,
     LeftChannel,
     Rebooted,
+    Unmounted,
     Ready,
 }
 
@@ -323,6 +328,8 @@ pub struct Remaining {
     pub unrebooted: Vec<HostId>,
     /// The command and the reboot have succeeded, and the node was not seen ready.
     pub unready: Vec<HostId>,
+    /// The host is back, but the file systems of its workloads were not seen.
+    pub unmounted: Vec<HostId>,
     /// The command has taken the engine out of its channel.
     pub outside_channel: Vec<HostId>,
     /// Whether the command schedules a shutdown, so that it is safe only with `--reboot`.
@@ -346,6 +353,7 @@ impl Remaining {
                     remaining.needs_reboots = true;
                 }
                 Stage::LeftChannel => remaining.outside_channel.push(id),
+                Stage::Unmounted => remaining.unmounted.push(id),
                 Stage::Ready => {}
             }
         }

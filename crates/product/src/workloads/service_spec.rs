@@ -174,6 +174,11 @@ impl ServiceSpec {
             .collect()
     }
 
+    /// Returns the paths of the host that its tasks bind-mount.
+    pub(crate) fn bind_sources(&self) -> impl Iterator<Item = &str> {
+        bind_sources(&self.spec.task_template.container_spec.mounts)
+    }
+
     /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
     /// rule that the facts cannot decide counts as satisfied.
     pub(crate) fn eligible<'n>(&self, nodes: &'n Nodes) -> impl Iterator<Item = &'n String> {
@@ -204,6 +209,14 @@ impl ServiceSpec {
             .find(|one| satisfies("", node, one).is_none())
             .or(reserves.then_some("reservations"))
     }
+}
+
+/// Returns the paths of the host among the mounts of a service or a container.
+pub(crate) fn bind_sources(mounts: &[Value]) -> impl Iterator<Item = &str> {
+    mounts
+        .iter()
+        .filter(|mount| mount["Type"] == "bind")
+        .filter_map(|mount| mount["Source"].as_str())
 }
 
 /// Returns whether a volume with this driver keeps its data on its node.

@@ -4,4 +4,5 @@ mod disturbed_upgrades;
 mod drains;
 mod hooks;
 mod inactive_workers;
+mod mounts;
 pub(crate) mod roll;

@@ -68,6 +68,11 @@ impl Observer {
         found.specify(&mut lock(&self.specifications))
     }
 
+    /// Returns the specifications of all services that the run has seen.
+    pub(crate) fn specifications(&self) -> Specifications {
+        lock(&self.specifications).clone()
+    }
+
     pub(crate) async fn latest(&self) -> MutexGuard<'_, Snapshot> {
         self.latest.lock().await
     }

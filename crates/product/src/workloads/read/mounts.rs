@@ -1,0 +1,197 @@
+//! Reads which file systems of a Linux host are behind the bind mounts of its containers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use phase::{Context, Failure, HostId};
+use rig::{Command, Effect};
+use serde_json::Value;
+
+use super::containers;
+use crate::run::ClusterDomain;
+use crate::run::failure::explain;
+use crate::workloads::service_spec::bind_sources;
+
+const READ_MOUNTS: &str = include_str!("read_mounts.sh");
+
+/// Prints the ids of the running containers on one line, and then the mounts of each. A container can
+/// disappear in between, so the parser judges the errors.
+const READ_BINDS: &str = r#"ids=$(docker ps -q) || exit
+echo ids $ids
+[ -z "$ids" ] || docker inspect --type container --format '{{json .Mounts}}' $ids 2>&1 || :"#;
+
+/// The mounts in these directories belong to the kernel, or to one boot, pod or package revision.
+const TRANSIENT: &[&str] = &[
+    "/dev",
+    "/proc",
+    "/run",
+    "/snap",
+    "/sys",
+    "/var/run",
+    "/var/lib/kubelet/pods",
+];
+
+pub(crate) type Paths = BTreeSet<String>;
+
+/// The file systems of a host, and some of its paths.
+#[derive(Default)]
+pub(crate) struct MountTable {
+    /// The paths of the query, with symbolic links resolved.
+    paths: Paths,
+    fstab: Paths,
+    /// The mount points, without automounts that have not succeeded.
+    pub(crate) mounted: Paths,
+}
+
+impl MountTable {
+    /// Reads the table, after triggering the automounts of `paths`.
+    pub(crate) async fn read(
+        cx: &Context<ClusterDomain>,
+        host: HostId,
+        paths: &Paths,
+    ) -> Result<Self, Failure> {
+        let command = Command::script(READ_MOUNTS, Effect::Read)
+            .args(paths)
+            .title("read the mounted file systems")
+            // The source or the options of a network file system can contain credentials.
+            .sensitive_output()
+            .timeout(Duration::from_secs(120))
+            .elevated();
+        let output = cx.run.host(host)?.run(command).await;
+        let output =
+            output.map_err(|error| explain("cannot read the mounted file systems", &error))?;
+        Self::parse(&output.stdout_text())
+            .ok_or_else(|| Failure::new("`/proc/mounts` lists no root file system"))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut table = Self::default();
+        for (tag, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
+            match (tag, Vec::from_iter(rest.split(' ')).as_slice()) {
+                ("path", _) => table.paths.insert(rest.to_owned()),
+                ("fstab", [source, point]) if !source.starts_with('#') => {
+                    table.fstab.insert(unescape(point.trim_end_matches('/')))
+                }
+                ("mount", [_, point, kind, ..]) if *kind != "autofs" => {
+                    table.mounted.insert(unescape(point))
+                }
+                _ => continue,
+            };
+        }
+        table.mounted.contains("/").then_some(table)
+    }
+
+    /// Returns the mount points of the file systems that the paths give access to.
+    pub(crate) fn used(&self) -> Paths {
+        let mut used = Paths::new();
+        for path in self.paths.iter().filter(|path| may_hold_data(path)) {
+            used.extend(
+                self.mounted
+                    .iter()
+                    .rfind(|point| is_within(path, point))
+                    .cloned(),
+            );
+            // A bind mount includes the mounts below it, but only configured ones are meant to return.
+            let configured = self.mounted.intersection(&self.fstab);
+            used.extend(configured.filter(|point| is_within(point, path)).cloned());
+        }
+        used
+    }
+}
+
+/// Returns the paths that the running containers of a host bind-mount.
+pub(crate) async fn bound_paths(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<Paths, Failure> {
+    let command = Command::script(READ_BINDS, Effect::Read);
+    let text = containers::docker(cx, host, "read the mounts of the containers", command).await?;
+    parse_binds(&text).ok_or_else(|| Failure::new("the engine has not described every container"))
+}
+
+fn parse_binds(text: &str) -> Option<Paths> {
+    let mut lines = text.lines();
+    let expected = lines
+        .next()?
+        .strip_prefix("ids")?
+        .split_whitespace()
+        .count();
+    let mut paths = Paths::new();
+    let mut answers = 0;
+    for line in lines {
+        if let Ok(mounts) = serde_json::from_str::<Option<Vec<Value>>>(line) {
+            paths.extend(bind_sources(&mounts.unwrap_or_default()).map(str::to_owned));
+            answers += 1;
+        } else if line.to_lowercase().contains("no such container") {
+            answers += 1;
+        }
+    }
+    (answers == expected).then_some(paths)
+}
+
+/// Returns whether a bind source can be on a file system that should outlast a reboot. Monitoring agents
+/// mount `/`, but do not need all that is below it.
+pub(crate) fn may_hold_data(path: &str) -> bool {
+    // The kubelet mounts the volumes of each pod, and can have any root directory.
+    let is_of_pod = path.contains("/volumes/kubernetes.io~") || path.contains("/volume-subpaths/");
+    path.starts_with('/')
+        && path != "/"
+        && !is_of_pod
+        && !TRANSIENT.iter().any(|root| is_within(path, root))
+}
+
+/// `directory` has no trailing slash, so only `/` itself is within `/`.
+fn is_within(path: &str, directory: &str) -> bool {
+    path.strip_prefix(directory)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+fn unescape(point: &str) -> String {
+    point
+        .replace(r"\040", " ")
+        .replace(r"\011", "\t")
+        .replace(r"\134", r"\")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TABLE: &str = r"fstab nas:/a /srv/media/
+fstab #/dev/sdc /srv/usb
+mount /dev/sda / ext4 rw 0 0
+mount /dev/sdb /mnt xfs rw 0 0
+mount systemd-1 /mnt/my\040files autofs rw 0 0
+mount nas:/b /mnt/my\040files nfs4 rw 0 0
+mount systemd-1 /failed autofs rw 0 0
+mount nas:/a /srv/media nfs4 rw 0 0
+mount /dev/sdc /srv/usb vfat rw 0 0
+mount tmpfs /run tmpfs rw 0 0
+mount tmpfs /k/pods/1/volumes/kubernetes.io~secret/a tmpfs rw 0 0";
+
+    #[test]
+    fn finds_the_lasting_file_systems_behind_a_path() {
+        for (path, expected) in [
+            ("/mnt/my files/a", Some("/mnt/my files")),
+            ("/mnt/my files2", Some("/mnt")),
+            ("/srv", Some("/srv/media")),
+            ("/failed", None),
+            ("/etc/hosts", None),
+            ("/", None),
+            ("/run/docker.sock", None),
+            ("/k/pods/1/volumes/kubernetes.io~secret/a", None),
+        ] {
+            let table = MountTable::parse(&format!("path {path}\n{TABLE}")).unwrap();
+
+            assert_eq!(Vec::from_iter(table.used()), expected.as_slice(), "{path}");
+        }
+    }
+
+    #[test]
+    fn an_incomplete_answer_is_unknown() {
+        assert!(MountTable::parse("").is_none());
+        assert!(parse_binds("").is_none());
+        assert!(parse_binds("ids a b\n[]\nCannot connect to the Docker daemon").is_none());
+        assert!(parse_binds("ids a b\n[]\nError: No such container: b").is_some());
+    }
+}
