@@ -63,11 +63,13 @@ impl Facts {
             false => Health::Healthy,
         };
         let node = self.node_id().and_then(|id| self.nodes.get(id));
-        let awaits_cure = node.is_some_and(|node| node.labels.contains_key(super::LABEL_DOWNTIME));
+        let has = |label| node.is_some_and(|node| node.labels.contains_key(label));
         (
             !self.is_unresponsive(),
             health,
-            !awaits_cure,
+            !has(super::LABEL_DOWNTIME),
+            // A smoke test can fail on all hosts until this one is repaired.
+            !has(super::LABEL_PENDING_HOOKS),
             self.swarm.is_leader,
         )
     }

@@ -11,7 +11,7 @@ use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::host;
 use crate::kubernetes::Kubernetes;
-use crate::maintenance::shutdown_words;
+use crate::maintenance::{hooks, shutdown_words};
 use crate::run::Hosts;
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
@@ -20,6 +20,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
     found.extend(shutdown(hosts));
+    found.extend(pending_manager(hosts));
     // Without a manager, nothing is known about the cluster.
     let is_needed =
         |id| hosts.run.may_change(id) || hosts.cluster.nodes.is_empty() && hosts.run.is_manager(id);
@@ -48,6 +49,25 @@ fn autolock(hosts: &Hosts) -> Option<Finding> {
             "the swarm has autolock enabled: if the command restarts the engine of a manager, that manager stays \
              locked, and the run stops",
             "have the unlock key at hand, or leave the managers out with `--only '!manager'`",
+        )
+    })
+}
+
+/// Refuses to take a further manager out of service while the hooks of one that is not selected are pending.
+/// Otherwise, each resumed run would get a bad command past its smoke test, and onto one more manager.
+fn pending_manager(hosts: &Hosts) -> Option<Finding> {
+    let run = &hosts.run;
+    let (mut pending, others): (Vec<_>, Vec<_>) = run
+        .managers()
+        .into_iter()
+        .partition(|id| hosts.cluster.pending_hooks.contains(id));
+    pending.retain(|id| !run.may_change(*id));
+    let hint = hooks::way_back(hosts, &pending)?;
+    others.iter().any(|id| run.may_change(*id)).then(|| {
+        CheckId::PendingHooks.error(
+            pending[0],
+            "this manager may still be out of service, so no other manager is rolled",
+            hint,
         )
     })
 }

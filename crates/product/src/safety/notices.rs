@@ -64,6 +64,10 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
     if let Some(first) = steps.first_mut() {
         first.notices.extend(repeat_probes::notice(start));
     }
+    let untested = untested_command(start, steps);
+    if let Some(step) = steps.iter_mut().find(|step| step.has(Effect::RunsCommand)) {
+        step.notices.extend(untested);
+    }
     for step in steps {
         if step.has(Effect::WritesMkeCertificates) {
             step.notices.extend(clients_notice(start));
@@ -147,6 +151,39 @@ fn no_eviction(start: &Hosts, step: &PlannedStep) -> Option<String> {
         "No eviction: pods stay on drained workers without `spec.mke.adminUsername` and `adminPassword`."
             .to_owned()
     })
+}
+
+/// Returns the notice for the nodes that get a command of `roll` without a drain or a reboot. Their old
+/// tasks keep running, even if no new one could start.
+fn untested_command(start: &Hosts, steps: &[PlannedStep]) -> Option<String> {
+    let run = &start.run;
+    let hosts_with = |effect| {
+        BTreeSet::from_iter(
+            steps
+                .iter()
+                .filter(|step| step.has(effect))
+                .map(|step| step.host.as_str()),
+        )
+    };
+    let undrained = &hosts_with(Effect::RunsCommand) - &hosts_with(Effect::Drains);
+    let nodes = start
+        .facts()
+        .filter(|(id, facts)| facts.swarm.is_member() && undrained.contains(run.name(*id)));
+    let ids = Vec::from_iter(nodes.map(|(id, _)| id));
+    if ids.is_empty() || run.roll().reboots {
+        return None;
+    }
+    let names = Vec::from_iter(ids.iter().map(|id| run.name(*id)));
+    let has_hooks = |id: &HostId| !run.host_config(*id).hooks.maintenance.after.is_empty();
+    let consequence = if ids.iter().all(has_hooks) {
+        "only `hooks.maintenance.after` can test the command there"
+    } else {
+        "nothing tests the command there. Add a smoke test to `hooks.maintenance.after`, or pass `--reboot`"
+    };
+    Some(format!(
+        "Unknown: launchpad restarts no task on {}, so {consequence}.",
+        phase::fold::some(&names)
+    ))
 }
 
 /// Returns the notice for a step that demotes the leader.

@@ -6,3 +6,4 @@ mod hooks;
 mod inactive_workers;
 mod mounts;
 pub(crate) mod roll;
+mod smoke_tests;
