@@ -3,9 +3,11 @@
 pub(super) mod adopt;
 pub(super) mod canary;
 pub(super) mod localhost;
+pub(super) mod mounts;
 pub(super) mod packages;
 pub(super) mod recovery;
 mod reset;
+pub(super) mod smoke_test;
 mod stack;
 
 use anyhow::Result;
@@ -42,6 +44,14 @@ pub(crate) async fn run_and_reset(test: &mut TestContext) -> Result<()> {
         "[zone=east]",
     );
     reset::check(test, &config).await
+}
+
+/// Runs `roll` with the words of `arguments`, which may end with a command, and returns its output.
+async fn roll(test: &TestContext, config: &Config, arguments: &str, status: i32) -> Result<String> {
+    let path = test.save(config)?;
+    let mut words = vec!["roll", "--yes", "-c", &path];
+    words.extend(arguments.split(' '));
+    Ok(test.launchpad()?.run(&words).await?.expect(status)?.text())
 }
 
 /// Checks that the swarm matches `config`, that `plan` and `apply` find nothing to do, and that `status` is healthy.

@@ -1,0 +1,45 @@
+//! A worker that a reboot leaves without its bind-mounted file systems stays drained.
+
+use anyhow::Result;
+
+use super::roll;
+use crate::case::TestContext;
+
+const MOUNT_BY_HAND: &str = "mkdir -p '/mnt/shared files' /mnt/logs /mnt/unused
+    for point in '/mnt/shared files' /mnt/logs /mnt/unused; do mount -t tmpfs storage \"$point\"; done
+    ln -s /mnt/logs /srv/logs
+    docker run -d --restart always --stop-signal KILL -v /srv/logs:/logs -v /:/host:ro mirantis/busybox:1 sleep 9999";
+
+const CREATE: &str = "docker service create --quiet --name uploads --constraint node.role==worker --stop-signal KILL \
+    --mount 'type=bind,src=/mnt/shared files,dst=/data' mirantis/busybox:1 sleep 9999";
+
+const MOUNT_AT_BOOT: &str = r"printf 'storage %s tmpfs defaults 0 0\n' '/mnt/shared\040files' /mnt/logs >>/etc/fstab
+    mount -a";
+
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let config = test.lab.swarm_config();
+    test.expect(&config, &["apply"], 0).await?;
+    let manager = test.lab.host("m1")?.clone();
+    let worker = test.lab.host("w1")?.clone();
+    worker.sh(MOUNT_BY_HAND).await?;
+    manager.sh(CREATE).await?;
+
+    for _ in 0..2 {
+        let stopped = roll(
+            test,
+            &config,
+            "--reboot --only worker --drain-timeout 20s",
+            1,
+        )
+        .await?;
+        test.check_contains(&stopped, "`/mnt/logs`, `/mnt/shared files` are not mounted");
+        let availability = manager
+            .sh("docker node inspect --format '{{.Spec.Availability}}' w1")
+            .await?;
+        test.check_equal("the availability of w1", availability.text(), "drain");
+    }
+
+    worker.sh(MOUNT_AT_BOOT).await?;
+    roll(test, &config, "--reboot --only worker", 0).await?;
+    test.expect(&config, &["plan"], 0).await.map(drop)
+}
