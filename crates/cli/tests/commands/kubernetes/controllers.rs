@@ -150,15 +150,24 @@ async fn shrinking(real: Option<&Client>) {
     let workloads = vec![
         owned("shrunk", Operator::Cluster, 3),
         owned("paused", Operator::Cluster, 1),
-        owned("deleted", Operator::Proxy, 1),
-        owned("kept", Operator::Proxy, 1),
+        owned("opaque", Operator::Proxy, 2),
     ];
     let trial = Trial::start("shrinking", &["m1", "w6", "w7"], workloads, real).await;
-    let sizes = [("shrunk", Some(2)), ("paused", Some(0)), ("deleted", None)];
+    let sizes = [("shrunk", Some(2)), ("paused", Some(0))];
 
     tokio::join!(trial.patch("worker", 0), trial.resize_during("w6", &sizes));
 
-    assert_eq!(trial.ready_pods(), 3);
+    assert_eq!(trial.ready_pods(), 4);
+
+    // Without `scale`, a missing pod may be a fault, until its owner is deleted.
+    trial.site.on("w6", CURING_COMMAND).await;
+    let (printed, ()) = tokio::join!(
+        trial.patch("w6", 1),
+        trial.resize_during("w6", &[("opaque", Some(1))])
+    );
+    assert_has(&printed, "`shrinking/opaque` has 1 of 2 replicas ready");
+    trial.resize_during("w6", &[("opaque", None)]).await;
+    trial.patch("w7", 0).await;
 }
 
 fn web(replicas: usize) -> Workload {

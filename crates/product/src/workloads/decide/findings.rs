@@ -19,6 +19,8 @@ pub(crate) struct Finding {
     pub(super) since: Instant,
     /// How long a replica must stay ready, because others have failed.
     pub(super) probation: Duration,
+    /// Set once a scale-up has put pods on the node. They get time to start, even late in a wait.
+    pub(super) extended_until: Option<Instant>,
     pub(crate) shortfall: Shortfall,
     /// Whether the replicas are missing or have failed, as far as a single observation can tell.
     pub(crate) is_bad: bool,
@@ -44,6 +46,9 @@ impl Finding {
 
     /// `overtime` is the time since the timeout, if that has expired.
     pub(crate) fn is_overdue(&self, overtime: Option<Duration>, time: Instant) -> bool {
+        let overtime = self.extended_until.map_or(overtime, |end| {
+            overtime.min(time.checked_duration_since(end))
+        });
         match self.verdict {
             verdict if verdict.is_closed() => false,
             _ if self.is_hopeless(time) => true,

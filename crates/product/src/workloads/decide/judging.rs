@@ -9,6 +9,7 @@ use super::findings::{Evidence, Finding, Findings};
 use super::ledger::{Ledger, NodeEntry};
 use super::record::Entry;
 use super::shortfall::{Remedy, Shortfall};
+use super::sightings::PROVEN;
 use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::run::skips::SKIPPED_TIMEOUT;
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
@@ -129,6 +130,8 @@ impl Ledger {
             pending_proof: now.and_then(|now| self.pending_proof(now)),
         };
         let verdict = case.verdict();
+        let lags = now.is_some_and(|now| case.lags_here(now));
+        let extension = lags.then(|| time + self.timeout_for(key).min(PROVEN));
         let previous = node_entry.findings.get(key);
         Finding {
             verdict,
@@ -136,6 +139,7 @@ impl Ledger {
                 .filter(|one| one.verdict == verdict)
                 .map_or(time, |one| one.since),
             probation: case.probation(),
+            extended_until: previous.and_then(|one| one.extended_until).or(extension),
             is_starting: case.is_starting(verdict),
             shortfall: Shortfall::of(&case, verdict, &self.names, &|| {
                 self.changed_hosts(&[node_entry])

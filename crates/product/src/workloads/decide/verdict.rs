@@ -226,7 +226,8 @@ impl Case<'_> {
         self.entry.failures() >= REPEATED && !now.slots_on(self.node_ref).any(works)
     }
 
-    fn lags_here(&self, now: &Workload) -> bool {
+    /// Returns whether a scale-up has put pods on the node, and none of them is ready.
+    pub(super) fn lags_here(&self, now: &Workload) -> bool {
         self.presence != Presence::Away
             && self.baseline.has_grown(now)
             && now.lagging_pods().any(|slot| self.is_here(now, slot))
