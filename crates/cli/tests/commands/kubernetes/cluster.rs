@@ -98,9 +98,9 @@ impl Cluster {
             ),
         };
         if replicas.is_some() {
-            let scale = json!({ "spec": { "replicas": replicas } });
-            self.client
-                .expect("PATCH", &format!("{path}/scale"), &scale);
+            let field = workload.operator.map_or("replicas", |_| "instances");
+            let scale = json!({ "spec": { field: replicas } });
+            self.client.expect("PATCH", &path, &scale);
         } else {
             self.client.expect("DELETE", &path, &Value::Null);
         }
