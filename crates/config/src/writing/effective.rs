@@ -18,7 +18,7 @@ use crate::model::mke::Mke;
 use crate::model::msr::{Msr, ReplicaIds};
 use crate::model::update::{DRAINS, ENGINES, POLICIES, Share, Update};
 use crate::parsing::flags::Flags;
-use crate::schema::Stack;
+use crate::schema::{self, Block, Kind, Stack};
 use crate::text::CURRENT;
 use crate::text::node::{self, Node};
 use crate::text::source::SIMULATED;
@@ -57,7 +57,6 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     let writer = Writer {
         shown: secrets == Secrets::Shown,
         keeps_engines: config.mcr.keeps_engines(),
-        stack: config.stack(),
         root: &config.document.root,
     };
     let hosts = config.hosts.iter().map(|host| writer.host(host)).collect();
@@ -72,7 +71,7 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     let remove = Vec::from_iter(config.cluster.remove.iter().map(|id| plain(id)));
     cluster.some("remove", (!remove.is_empty()).then_some(Tree::List(remove)));
     spec.put("cluster", cluster.done());
-    spec.put("update", update(&config.update, config.stack()));
+    spec.put("update", update(&config.update));
     spec.some("backup", backup(&config.backup));
     let mut metadata = Map::default();
     metadata.put("name", plain(&config.name));
@@ -81,11 +80,34 @@ fn tree(config: &Config, secrets: Secrets) -> Tree {
     root.put("kind", plain(&config.kind));
     root.put("metadata", metadata.done());
     let mut spec = spec.done();
+    omit_unsupported(&mut spec, &schema::SPEC, config.stack());
     if secrets == Secrets::Masked {
         mask(&mut spec, &config.document.embedded.values);
     }
     root.put("spec", spec);
     root.done()
+}
+
+/// Removes the keys that need more than `stack`, because they would not load.
+fn omit_unsupported(tree: &mut Tree, block: &Block, stack: Stack) {
+    match tree {
+        Tree::Text(_) | Tree::Noted(..) | Tree::Word(_) => {}
+        Tree::List(items) => {
+            for item in items {
+                omit_unsupported(item, block, stack);
+            }
+        }
+        Tree::Map(entries) => {
+            entries.retain(|(name, _)| block.key(name).is_none_or(|key| stack.has(key.needs)));
+            for (name, value) in entries {
+                if let Some(Kind::One(inner) | Kind::Many(inner)) =
+                    block.key(name).map(|key| &key.kind)
+                {
+                    omit_unsupported(value, inner, stack);
+                }
+            }
+        }
+    }
 }
 
 /// Redacts the secrets that are part of other values.
@@ -104,7 +126,7 @@ fn mask(tree: &mut Tree, secrets: &[SecretString]) {
     }
 }
 
-fn update(update: &Update, stack: Stack) -> Tree {
+fn update(update: &Update) -> Tree {
     let mut map = Map::default();
     let share = update.max_unavailable.map(|share| match share {
         Share::Hosts(hosts) => number(hosts),
@@ -124,9 +146,7 @@ fn update(update: &Update, stack: Stack) -> Tree {
         "ignoreWorkloads",
         (!ignored.is_empty()).then_some(Tree::List(ignored)),
     );
-    if stack.has(Stack::Mcr) {
-        map.put("mcr", word(&ENGINES, update.mcr));
-    }
+    map.put("mcr", word(&ENGINES, update.mcr));
     map.done()
 }
 
@@ -213,8 +233,6 @@ struct Writer<'c> {
     shown: bool,
     /// The current format can say this only for each host.
     keeps_engines: bool,
-    /// Keys that need more than this are omitted, because they would not load.
-    stack: Stack,
     root: &'c Node,
 }
 
@@ -293,10 +311,8 @@ impl Writer<'_> {
         map.put("sudooverride", switch(host.sudooverride));
         let password = host.sudo_password.as_ref();
         map.some("sudoPassword", password.map(|it| self.secret(it)));
-        if self.stack.has(Stack::Mcr) {
-            let is_kept = host.mcrupgradeskip || self.keeps_engines;
-            map.put("mcrupgradeskip", switch(is_kept));
-        }
+        let is_kept = host.mcrupgradeskip || self.keeps_engines;
+        map.put("mcrupgradeskip", switch(is_kept));
         map.done()
     }
 
@@ -481,10 +497,8 @@ impl Writer<'_> {
             "repoKeys",
             (!channel.repo_keys.is_empty()).then_some(Tree::List(keys)),
         );
-        if self.stack.has(Stack::Mke) {
-            let installer = self.maybe_secret(&channel.install_url_windows, "");
-            map.put("installURLWindows", installer);
-        }
+        let installer = self.maybe_secret(&channel.install_url_windows, "");
+        map.put("installURLWindows", installer);
         let sha256 = channel.installer_sha256.as_deref().map(plain);
         map.some("installURLWindowsChecksum", sha256);
         map.some(
