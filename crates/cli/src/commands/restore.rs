@@ -84,9 +84,14 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
     }
     let stack = config.stack();
     let mut request = request(world, "restore", options)?;
+    let (swarm, mke) = if stack.has(Stack::Mke) {
+        (arguments.swarm, !arguments.only_msr)
+    } else {
+        (true, false)
+    };
     let job = RestoreJob {
-        swarm: arguments.swarm || !stack.has(Stack::Mke),
-        mke: !arguments.only_msr && stack.has(Stack::Mke),
+        swarm,
+        mke,
         msr: arguments.msr || arguments.only_msr,
         allows_foreign: arguments.source.allow_foreign,
         skips_backup: arguments.no_backup,

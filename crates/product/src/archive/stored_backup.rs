@@ -111,6 +111,13 @@ impl Origin {
         (self.main == Part::Mke).then_some(&self.version)
     }
 
+    /// Returns when the swarm among the `parts` of this backup can no longer be restored, in Unix seconds.
+    pub fn swarm_expires(&self, parts: &BTreeMap<Part, Details>) -> Option<i64> {
+        // The restore of a plain swarm renews the certificate.
+        self.mke_version()?;
+        parts.get(&Part::Swarm)?.get(SWARM_EXPIRES)?.parse().ok()
+    }
+
     /// Returns the id of the swarm, and of all swarms whose MKE it has inherited.
     pub fn swarms(&self) -> impl Iterator<Item = &String> {
         std::iter::once(&self.cluster).chain(&self.lineage.swarms)
@@ -206,9 +213,7 @@ impl StoredBackup {
 
     /// Returns when the part `Swarm` can no longer be restored, in Unix seconds.
     pub fn swarm_expires(&self) -> Option<i64> {
-        // The restore of a plain swarm renews the certificate.
-        self.origin.mke_version()?;
-        self.detail(Part::Swarm, SWARM_EXPIRES)?.parse().ok()
+        self.origin.swarm_expires(&self.parts)
     }
 
     /// Returns whether the backup includes a swarm that is not known to have expired at `now`.

@@ -1,5 +1,7 @@
 //! The phases of `restore`.
 
+use std::sync::Arc;
+
 use config::Stack;
 use config::Stack::{Mke, Swarm};
 use phase::{FirstPlan, Manager, Repair};
@@ -19,11 +21,13 @@ use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
 use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
+use crate::restore::mke_swarm::MkeSwarm;
+use crate::restore::plain_swarm::PlainSwarm;
 use crate::restore::remove_mke::RemoveMke;
 use crate::restore::remove_msr::RemoveMsr;
 use crate::restore::restore_mke::RestoreMke;
 use crate::restore::restore_msr::RestoreMsr;
-use crate::restore::restore_swarm::{self, RestoreSwarm};
+use crate::restore::restore_swarm::{self, Procedure, RestoreSwarm};
 use crate::restore::validate_msr_login::ValidateMsrLogin;
 use crate::restore::validate_msr_restore::ValidateMsrRestore;
 use crate::restore::validate_restore::{ValidateRestore, restores_swarm};
@@ -38,12 +42,13 @@ pub fn restore(
     backups: Option<Backups>,
     job: RestoreJob,
 ) -> Manager<ClusterDomain> {
+    let swarm = swarm_phase(stack, backup.clone());
     let with_msr = job.msr;
     let back_up = BackUpCurrentMke::new(backups.clone(), Reason::Replaced);
     let mut list: List = vec![(Swarm, Box::new(RunHooks(HookStage::BeforeApply)))];
     list.extend(lists::engines());
     list.extend(lists::restarts());
-    list.push((Swarm, Box::new(RestoreSwarm(backup.clone()))));
+    list.push((Swarm, Box::new(swarm.clone())));
     // Nothing is removed until every host has the images.
     list.extend(lists::images_and_swarm(with_msr));
     list.extend::<List>(vec![
@@ -73,7 +78,7 @@ pub fn restore(
         volumes: with_msr,
     };
     let checks: Checks = vec![
-        (Swarm, Box::new(ValidateRestore(backup.clone()))),
+        (Swarm, Box::new(ValidateRestore(swarm.clone()))),
         (Mke, Box::new(ValidateMsrRestore(backup.clone()))),
         (Swarm, Box::new(ValidateWindowsHosts)),
         (Swarm, Box::new(ValidateHosts)),
@@ -86,10 +91,19 @@ pub fn restore(
         repair: Box::new(move |hosts| {
             lists::first_plan(hosts)
                 .map(|first| lists::start_engines(stack, first))
-                .or_else(|| swarm_first(hosts, &backup))
+                .or_else(|| swarm_first(hosts, &swarm))
         }),
         ..lists::installing(stack, connecting, msr)
     }
+}
+
+fn swarm_phase(stack: Stack, backup: VerifiedBackup) -> RestoreSwarm {
+    let procedure: Arc<dyn Procedure> = if stack.has(Mke) {
+        Arc::new(MkeSwarm)
+    } else {
+        Arc::new(PlainSwarm::default())
+    };
+    RestoreSwarm { backup, procedure }
 }
 
 /// The vendor's tools for MSR need a healthy MKE, even for a backup.
@@ -105,10 +119,10 @@ fn restore_msr(backup: &VerifiedBackup, backups: Option<Backups>) -> List {
 }
 
 /// Returns a first plan that restores the swarm. Its nodes and services are unknown until then.
-fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<ClusterDomain>> {
-    let target = restore_swarm::target(hosts, backup).ok();
+fn swarm_first(hosts: &Hosts, swarm: &RestoreSwarm) -> Option<Repair<ClusterDomain>> {
+    let target = swarm.target(hosts).ok();
     let target = target.filter(|_| restores_swarm(hosts));
-    let target = target.or_else(|| restore_swarm::unfinished(hosts, backup))?;
+    let target = target.or_else(|| restore_swarm::unfinished(hosts, &swarm.backup))?;
     let mut repair = lists::start_engines(
         hosts.run.config.stack(),
         FirstPlan {
@@ -116,6 +130,6 @@ fn swarm_first(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Repair<ClusterD
             reason: "the nodes of the swarm are known only after its restore".to_owned(),
         },
     );
-    repair.list.push(Box::new(RestoreSwarm(backup.clone())));
+    repair.list.push(Box::new(swarm.clone()));
     Some(repair)
 }

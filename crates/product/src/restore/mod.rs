@@ -3,7 +3,8 @@
 //! <https://docs.mirantis.com/mke/current/ops/disaster-recovery/restore-swarm.html>.
 
 pub(crate) mod back_up_current_mke;
-mod plain_swarm;
+pub(crate) mod mke_swarm;
+pub(crate) mod plain_swarm;
 pub(crate) mod remove_mke;
 pub(crate) mod remove_msr;
 pub(crate) mod restore_mke;

@@ -1,4 +1,4 @@
-//! What differs in the restore of a plain swarm.
+//! Restores a plain swarm: the engine is forced without loading the state first.
 //!
 //! Its backup is all there is, so a restore must accept a newer engine and an expired certificate. An engine
 //! refuses to load a state with such a certificate, but renews it if the swarm is forced without being loaded
@@ -7,8 +7,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use config::Version;
-use phase::{Context, Failure, Finding, HostId, Polled, Polling};
+use phase::{Context, Failure, Finding, HostId, Polled, Polling, Step};
 use rig::{Command, Effect};
 
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE};
@@ -19,7 +20,7 @@ use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::recovery::addresses::Addresses;
 use crate::recovery::force_new_swarm::force_on;
-use crate::restore::restore_swarm::{expiry, manager_at, unpack};
+use crate::restore::restore_swarm::{Procedure, Restore, expiry, manager_at, unpack};
 use crate::run::retry::run_with_retry;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::lineage_label;
@@ -34,53 +35,110 @@ const RENEWAL_TIMEOUT: Duration = Duration::from_secs(300);
 const NEWER_ENGINE_HINT: &str =
     "install a newer engine on this host, or choose a newer release of its operating system";
 
-/// Whether the first plan of this run has restored the swarm.
 #[derive(Default)]
-struct Restored(AtomicBool);
-
-/// Returns the manager on which the swarm is restored, or why there is none.
-pub(super) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
-    let address = backup.detail(Part::Swarm, SWARM_ADDRESS).ok_or_else(|| {
-        let hint = format!("copy `{}.json` beside the backup", backup.file_name());
-        CheckId::BackupContents.error(
-            None,
-            "the backup cannot be restored without its manifest",
-            hint,
-        )
-    })?;
-    let otherwise = "see \"If the old address is unavailable\" in docs/swarm.md";
-    manager_at(hosts, address, otherwise).map(|(id, _)| id)
+pub(crate) struct PlainSwarm {
+    /// Whether the first plan of this run has restored the swarm. The facts cannot show this: the second plan sees
+    /// the same hosts as a repeated command, and only the latter needs a warning that nothing is rolled back.
+    has_restored: AtomicBool,
 }
 
-/// Reports an older engine on the target, and hosts that are in a swarm which the run would not replace.
-pub(super) fn findings(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    if !hosts.cluster.has_swarm() {
-        let id = target(hosts, backup).ok()?;
-        let message = older_engine(backup, &hosts[id].facts)?;
-        return Some(CheckId::RestoreEngine.error(id, message, NEWER_ENGINE_HINT));
+#[async_trait]
+impl Procedure for PlainSwarm {
+    fn target(&self, hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
+        let address = backup.detail(Part::Swarm, SWARM_ADDRESS).ok_or_else(|| {
+            let hint = format!("copy `{}.json` beside the backup", backup.file_name());
+            CheckId::BackupContents.error(
+                None,
+                "the backup cannot be restored without its manifest",
+                hint,
+            )
+        })?;
+        let otherwise = "see \"If the old address is unavailable\" in docs/swarm.md";
+        manager_at(hosts, address, otherwise).map(|(id, _)| id)
     }
-    let is_own = hosts.run.cache::<Restored>().0.load(Ordering::Relaxed);
-    if is_own
-        || hosts
-            .facts()
-            .any(|(_, facts)| facts.swarm.is_being_restored)
-    {
-        return None;
+
+    /// Reports an older engine on the target, and hosts that are in a swarm which the run would not replace.
+    fn finding(&self, hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
+        if !hosts.cluster.has_swarm() {
+            let id = self.target(hosts, backup).ok()?;
+            let message = older_engine(backup, &hosts[id].facts)?;
+            return Some(CheckId::RestoreEngine.error(id, message, NEWER_ENGINE_HINT));
+        }
+        let is_own = self.has_restored.load(Ordering::Relaxed);
+        if is_own
+            || hosts
+                .facts()
+                .any(|(_, facts)| facts.swarm.is_being_restored)
+        {
+            return None;
+        }
+        let hint = "to go back to the state in the backup, dissolve the swarm with `reset`, or restore on new hosts";
+        let origin = backup.origin.as_ref()?;
+        let catalogue = Catalogue::of(hosts);
+        let last = catalogue.lineage().ancestors.last();
+        Some(
+            if last.is_some_and(|it| it.swarm == origin.cluster && it.until == origin.created) {
+                let message = "the swarm was already restored from this backup, so only the remaining hosts are added";
+                CheckId::RestoreTarget.warning(None, message, hint)
+            } else {
+                let message = "the hosts are already in a swarm, and `restore` never replaces an existing one";
+                CheckId::RestoreTarget.error(None, message, hint)
+            },
+        )
     }
-    let hint = "to go back to the state in the backup, dissolve the swarm with `reset`, or restore on new hosts";
-    let origin = backup.origin.as_ref()?;
-    let catalogue = Catalogue::of(hosts);
-    let last = catalogue.lineage().ancestors.last();
-    Some(
-        if last.is_some_and(|it| it.swarm == origin.cluster && it.until == origin.created) {
-            let message = "the swarm was already restored from this backup, so only the remaining hosts are added";
-            CheckId::RestoreTarget.warning(None, message, hint)
-        } else {
-            let message =
-                "the hosts are already in a swarm, and `restore` never replaces an existing one";
-            CheckId::RestoreTarget.error(None, message, hint)
-        },
-    )
+
+    async fn restore(
+        &self,
+        cx: &Context<ClusterDomain>,
+        step: &Step<&Restore>,
+        hosts: &Hosts,
+        backup: &VerifiedBackup,
+    ) -> Result<Facts, Failure> {
+        let id = step.host;
+        let mut facts = hosts[id].facts.clone();
+        if !facts.swarm.is_member() {
+            // The plan did not know the version of an engine that this run has installed.
+            if let Some(message) = older_engine(backup, &facts) {
+                cx.enforce(
+                    id,
+                    CheckId::RestoreEngine.failure(Failure::new(message).hint(NEWER_ENGINE_HINT)),
+                )?;
+            }
+            unpack(cx, id, &facts, backup, ASIDE).await?;
+            let mut addresses = Addresses::read(cx, id, &facts, ASIDE).await?;
+            addresses.drop_foreign(cx, id, &facts);
+            facts = force_on(
+                cx,
+                id,
+                addresses,
+                &cx.run.swarm_address(id, &facts),
+                &backup.pool_flags(),
+            )
+            .await?;
+        } else if !facts.swarm.is_being_restored {
+            return Ok(facts);
+        }
+        let directory = format!("{}/swarm", facts.engine_data());
+        if expiry(hosts, backup).is_some() {
+            wait_for_renewal(cx, id, &directory).await?;
+        }
+        let next =
+            lineage_label::text(&Catalogue::of(hosts).after_mke_restore(backup.origin.as_ref()));
+        mark(cx, id, &facts, &[(lineage::LABEL, &next)]).await?;
+        close_downtimes(cx, id, &facts).await?;
+        let command = Command::change("rm")
+            .arg("-f")
+            .arg(format!("{directory}/{ASIDE}"));
+        run_with_retry(
+            cx,
+            id,
+            "cannot record the end of the restore",
+            command.elevated(),
+        )
+        .await?;
+        self.has_restored.store(true, Ordering::Relaxed);
+        Ok(facts)
+    }
 }
 
 /// An older engine may silently drop the settings that it does not know.
@@ -95,57 +153,6 @@ fn older_engine(backup: &VerifiedBackup, facts: &Facts) -> Option<String> {
             "the swarm was backed up with the engine {saved}, but this host has the older {own}"
         )
     })
-}
-
-/// Makes the host the only manager of the backed-up swarm, records the restore, and returns its facts.
-pub(super) async fn restore(
-    cx: &Context<ClusterDomain>,
-    id: HostId,
-    hosts: &Hosts,
-    backup: &VerifiedBackup,
-) -> Result<Facts, Failure> {
-    let mut facts = hosts[id].facts.clone();
-    if !facts.swarm.is_member() {
-        // The plan did not know the version of an engine that this run has installed.
-        if let Some(message) = older_engine(backup, &facts) {
-            cx.enforce(
-                id,
-                CheckId::RestoreEngine.failure(Failure::new(message).hint(NEWER_ENGINE_HINT)),
-            )?;
-        }
-        unpack(cx, id, &facts, backup, ASIDE).await?;
-        let mut addresses = Addresses::read(cx, id, &facts, ASIDE).await?;
-        addresses.drop_foreign(cx, id, &facts);
-        facts = force_on(
-            cx,
-            id,
-            addresses,
-            &cx.run.swarm_address(id, &facts),
-            &backup.pool_flags(),
-        )
-        .await?;
-    } else if !facts.swarm.is_being_restored {
-        return Ok(facts);
-    }
-    let directory = format!("{}/swarm", facts.engine_data());
-    if expiry(hosts, backup).is_some() {
-        wait_for_renewal(cx, id, &directory).await?;
-    }
-    let next = lineage_label::text(&Catalogue::of(hosts).after_mke_restore(backup.origin.as_ref()));
-    mark(cx, id, &facts, &[(lineage::LABEL, &next)]).await?;
-    close_downtimes(cx, id, &facts).await?;
-    let command = Command::change("rm")
-        .arg("-f")
-        .arg(format!("{directory}/{ASIDE}"));
-    run_with_retry(
-        cx,
-        id,
-        "cannot record the end of the restore",
-        command.elevated(),
-    )
-    .await?;
-    cx.run.cache::<Restored>().0.store(true, Ordering::Relaxed);
-    Ok(facts)
 }
 
 /// Waits for a valid certificate. Until then, no node can join, and the engine would not survive a restart.

@@ -1,38 +1,60 @@
 //! Restores the state of the swarm on a new host that has the address of the backed-up manager.
 
 use std::fmt;
-use std::time::Duration;
+use std::sync::Arc;
 
 use async_trait::async_trait;
-use config::Stack;
 use phase::{
-    Context, Disruption, Failure, Finding, HostId, HostState, Known, LossKind, Phase, Plan, Polled,
+    Context, Disruption, Failure, Finding, HostId, HostState, Known, LossKind, Phase, Plan,
     Resource, Scope, Step,
 };
 use rig::{Command, Effect};
 use serde::Serialize;
 
-use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE, SWARM_EXPIRES};
+use crate::archive::stored_backup::{Part, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
-use crate::discovery::poll_facts;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
-use crate::recovery::addresses::{self, Addresses, NODE_STATE};
-use crate::recovery::force_new_swarm::{force_on, record_and_remove};
-use crate::restore::validate_backup::{repeated, unlisted_part};
+use crate::recovery::addresses;
+use crate::recovery::force_new_swarm::record_and_remove;
+use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
-use crate::restore::{plain_swarm, read};
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
-use crate::swarm::markers::mark;
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
 
-/// Timeout for the engine to start and to read the restored state.
-const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
+#[derive(Clone)]
+pub(crate) struct RestoreSwarm {
+    pub(crate) backup: VerifiedBackup,
+    pub(crate) procedure: Arc<dyn Procedure>,
+}
 
-pub(crate) struct RestoreSwarm(pub(crate) VerifiedBackup);
+/// A way to bring the state back, with the conditions under which it works.
+#[async_trait]
+pub(crate) trait Procedure: Send + Sync {
+    /// Returns the manager on which the swarm is restored, or why there is none.
+    fn target(&self, hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding>;
+
+    /// Reports any other obstacle, such as an existing swarm.
+    fn finding(&self, hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>;
+
+    /// Makes the host the only manager of the backed-up swarm, records the restore, and returns the host's facts.
+    async fn restore(
+        &self,
+        cx: &Context<ClusterDomain>,
+        step: &Step<&Restore>,
+        hosts: &Hosts,
+        backup: &VerifiedBackup,
+    ) -> Result<Facts, Failure>;
+}
+
+impl RestoreSwarm {
+    pub(crate) fn target(&self, hosts: &Hosts) -> Result<HostId, Finding> {
+        self.procedure.target(hosts, &self.backup)
+    }
+}
 
 #[derive(Debug, Serialize)]
 pub(crate) enum Restore {
@@ -58,40 +80,10 @@ pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostI
     let has_old_managers = !cluster.old_managers().listed.is_empty();
     let is_unfinished =
         |leader: &HostId| has_old_managers || hosts[*leader].facts.swarm.is_being_restored;
-    let leader = cluster
-        .leader
-        .filter(|_| hosts.run.restores_swarm() && is_restored);
-    leader.filter(is_unfinished)
-}
-
-/// Returns the manager on which the swarm is restored, or why there is none.
-pub(crate) fn target(hosts: &Hosts, backup: &VerifiedBackup) -> Result<HostId, Finding> {
-    if !hosts.run.has(Stack::Mke) {
-        return plain_swarm::target(hosts, backup);
+    if !hosts.run.restores_swarm() || !is_restored {
+        return None;
     }
-    let without = repeated(hosts, backup, &[], &["--swarm"]);
-    let without = format!(
-        "to restore MKE in a new swarm, without services, configs and secrets, run `{without}`"
-    );
-    let Some(address) = backup.detail(Part::Swarm, SWARM_ADDRESS) else {
-        let lacking = || {
-            CheckId::BackupContents.error(None, "the backup does not include the swarm", &without)
-        };
-        return Err(unlisted_part(backup, Part::Swarm).unwrap_or_else(lacking));
-    };
-    if let Some(days) = expiry(hosts, backup) {
-        let message = format!(
-            "the certificate in the backup of the swarm expired {days} days ago, so the engine \
-             cannot load it"
-        );
-        return Err(CheckId::BackupExpiry.error(None, message, without));
-    }
-    let (id, facts) = manager_at(hosts, address, &without)?;
-    let engine = facts.engine_version();
-    match other_engine(backup, engine.or(facts.probed.newest_engine.as_deref())) {
-        Some((message, hint)) => Err(CheckId::RestoreTarget.error(id, message, hint)),
-        None => Ok(id),
-    }
+    cluster.leader.filter(is_unfinished)
 }
 
 /// Returns the manager with the address of the backed-up one. The swarm keeps that address even if it is
@@ -120,19 +112,6 @@ pub(super) fn expiry(hosts: &Hosts, backup: &VerifiedBackup) -> Option<i64> {
     (since >= 0).then_some(since / 86_400)
 }
 
-/// Returns a message and a hint if `version` is known, and not that of the backed-up engine.
-fn other_engine(backup: &VerifiedBackup, version: Option<&str>) -> Option<(String, String)> {
-    let (wanted, version) = (backup.detail(Part::Swarm, SWARM_ENGINE)?, version?);
-    let release = |text| config::Version::parse(text).ok().map(|one| one.release());
-    (release(wanted) != release(version)).then(|| {
-        (
-            format!("the swarm was backed up with the engine {wanted}, but this host has \
-                 {version}"),
-            format!("start with a host that has no engine, and set `spec.mcr.channel` to the channel of exactly {wanted}"),
-        )
-    })
-}
-
 #[async_trait]
 impl Phase<ClusterDomain> for RestoreSwarm {
     type Change = Restore;
@@ -151,7 +130,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
         let loss = "the nodes of all other managers that the backup lists";
-        if let Some(leader) = unfinished(hosts, &self.0) {
+        if let Some(leader) = unfinished(hosts, &self.backup) {
             let why = "an earlier run has forced the swarm";
             let old = hosts.cluster.old_managers().listed.iter();
             let old = Vec::from_iter(old.cloned().map(Resource::Node));
@@ -161,7 +140,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         if !restores_swarm(hosts) {
             return Plan::skip("the swarm is not restored");
         }
-        let steps = target(hosts, &self.0).map(|id| {
+        let steps = self.target(hosts).map(|id| {
             let why = "it has the address of the manager that was backed up";
             Step::new(id, Restore::Whole, why, Disruption::Live)
                 .doing([phase::Effect::RestoresSwarm])
@@ -179,7 +158,12 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         swarm.state = SwarmState::Active;
         swarm.is_manager = true;
         swarm.node_id = Some(Known::AfterApply);
-        swarm.cluster_id = Some(self.0.swarm().cloned().map_or(Known::AfterApply, Known::Is));
+        swarm.cluster_id = Some(
+            self.backup
+                .swarm()
+                .cloned()
+                .map_or(Known::AfterApply, Known::Is),
+        );
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -192,52 +176,18 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         step: &Step<&Restore>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let (id, facts) = (step.host, &hosts[step.host].facts);
-        let facts = match step.change {
-            _ if !cx.run.has(Stack::Mke) => plain_swarm::restore(cx, id, hosts, &self.0).await?,
-            Restore::Whole => {
-                let facts = load_and_force(cx, id, facts, &self.0).await?;
-                mark(cx, id, &facts, &self.0.labels(&cx.run)).await?;
-                facts
-            }
-            // This swarm may have the data of MKE, and the marker would skip its backup.
-            Restore::Finish => facts.clone(),
-        };
+        let id = step.host;
+        let facts = self
+            .procedure
+            .restore(cx, step, hosts, &self.backup)
+            .await?;
         let host = HostState::<ClusterDomain>::observed(facts);
         let old = OldManagers::of(std::iter::once((id, &host))).with_listed(&host.facts.nodes);
         record_and_remove(cx, id, &host.facts, &old.ids()).await
     }
 }
 
-/// Makes the host the only manager of the backed-up swarm, and returns its facts once it leads.
-async fn load_and_force(
-    cx: &Context<ClusterDomain>,
-    id: HostId,
-    facts: &Facts,
-    backup: &VerifiedBackup,
-) -> Result<Facts, Failure> {
-    // After a lost connection, the earlier attempt may have unpacked the state.
-    if !facts.swarm.is_member() {
-        // The plan knew only the version that the channel offered.
-        if let Some((message, hint)) = other_engine(backup, facts.engine_version()) {
-            return Err(Failure::new(message).hint(hint));
-        }
-        unpack(cx, id, facts, backup, "").await?;
-    }
-    wait_until_loaded(cx, id).await?;
-    let mut addresses = Addresses::read(cx, id, facts, NODE_STATE).await?;
-    addresses.drop_foreign(cx, id, facts);
-    force_on(
-        cx,
-        id,
-        addresses,
-        &cx.run.swarm_address(id, facts),
-        &backup.pool_flags(),
-    )
-    .await
-}
-
-/// Puts the state on the host. The engine loads it, unless [`NODE_STATE`] is renamed to `aside`.
+/// Puts the state on the host. The engine loads it, unless [`addresses::NODE_STATE`] is renamed to `aside`.
 pub(super) async fn unpack(
     cx: &Context<ClusterDomain>,
     id: HostId,
@@ -262,17 +212,4 @@ pub(super) async fn unpack(
         addresses::warn_dropped(cx, id, "--listen-addr", address);
     }
     Ok(())
-}
-
-/// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.
-async fn wait_until_loaded(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
-    let what = "the engine to load the state of the swarm";
-    poll_facts(cx, id, what, LOAD_TIMEOUT, |facts| async move {
-        let swarm = facts.swarm;
-        Ok(match swarm.is_manager {
-            true => Polled::Done(()),
-            false => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
-        })
-    })
-    .await
 }

@@ -1,20 +1,19 @@
 //! Checks that the hosts are ready for the restore of a backup.
 
-use config::{Fit, Flags, Stack, Suggest, Version};
+use config::{Fit, Flags, Suggest, Version};
 use phase::phases::Severity;
 use phase::{Check, Finding};
 
 use crate::archive::stored_backup::Part;
 use crate::backup::store::VerifiedBackup;
-use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
 use crate::diagnosis::{self, Reader};
 use crate::engine;
 use crate::facts::Node;
 use crate::mke::hops;
 use crate::restore::restore_mke::is_under_way;
+use crate::restore::restore_swarm::{self, RestoreSwarm};
 use crate::restore::validate_backup::{origin, release, repeated};
-use crate::restore::{plain_swarm, restore_swarm};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::prune;
 use crate::swarm::unlisted_nodes::{orphans, removal, unfit_engine};
@@ -22,7 +21,7 @@ use crate::tool::{LABEL_OPERATION, MKE, Tool};
 
 pub(super) const OTHER_ENGINE_HINT: &str = "`restore` keeps installed engines: restore the backup of another release, or restore on new hosts";
 
-pub(crate) struct ValidateRestore(pub(crate) VerifiedBackup);
+pub(crate) struct ValidateRestore(pub(crate) RestoreSwarm);
 
 impl Check<ClusterDomain> for ValidateRestore {
     fn id(&self) -> &'static str {
@@ -34,25 +33,25 @@ impl Check<ClusterDomain> for ValidateRestore {
     }
 
     fn check(&self, hosts: &Hosts) -> Vec<Finding> {
-        let has_mke = hosts.run.has(Stack::Mke);
-        let mut found = Vec::from_iter(release(hosts, &self.0));
-        found.extend(origin(hosts, &self.0));
-        match hosts.run.replaces_mke() {
-            true => found.extend(absent_managers(hosts)),
-            false if has_mke => found.extend(working_mke(hosts, &self.0)),
-            false => found.extend(plain_swarm::findings(hosts, &self.0)),
+        let RestoreSwarm { backup, procedure } = &self.0;
+        let mut found = Vec::from_iter(release(hosts, backup));
+        found.extend(origin(hosts, backup));
+        if hosts.run.replaces_mke() {
+            found.extend(absent_managers(hosts));
+        } else if hosts.run.replaces_msr() {
+            found.extend(working_mke(hosts, backup));
         }
         if restores_swarm(hosts) {
-            found.extend(restore_swarm::target(hosts, &self.0).err());
+            found.extend(procedure.target(hosts, backup).err());
             found.extend(diagnosis::findings(Reader::RestoreSwarm, hosts));
         } else {
             found.extend(diagnosis::findings(Reader::Restore, hosts));
-            found.extend(unused_swarm(hosts, &self.0));
-            found.extend(existing_swarm(hosts, &self.0).filter(|_| has_mke));
+            found.extend(unused_swarm(hosts, backup));
         }
+        found.extend(procedure.finding(hosts, backup));
         found.extend(silent_engines(hosts));
         found.extend(deferred_settings(hosts));
-        found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, &self.0)));
+        found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, backup)));
         found.extend(installed_engine(hosts).filter(|_| hosts.run.replaces_mke()));
         found
     }
@@ -149,37 +148,6 @@ fn unused_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
         let message = "MKE is restored in a new swarm, without services, configs and secrets";
         CheckId::BackupContents.warning(None, message, "the backup includes them: pass `--swarm`")
     })
-}
-
-/// Rejects `--swarm` on an existing swarm, unless an interrupted run may have restored that swarm.
-fn existing_swarm(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> {
-    let cluster = &hosts.cluster;
-    let here = cluster.swarm_id.as_ref()?.get();
-    let is_other = here.is_some() && here != backup.swarm();
-    if !hosts.run.restores_swarm() || !is_other && cluster.situation.mke.restoring().is_some() {
-        return None;
-    }
-    let is_in_use = hosts
-        .facts()
-        .any(|(_, facts)| facts.mke_health().is_healthy());
-    Some(
-        if is_other || is_in_use && !cluster.is_marked(RESTORED_FROM) {
-            CheckId::RestoreTarget.error(
-                None,
-                "the hosts are already in a swarm, and `--swarm` never replaces an existing one",
-                format!(
-                    "restore on hosts without a cluster. To restore only MKE, run `{}`",
-                    repeated(hosts, backup, &[], &["--swarm"])
-                ),
-            )
-        } else {
-            CheckId::RestoreTarget.warning(
-                None,
-                "the hosts are already in the swarm of the backup, so only MKE is restored",
-                "to get back its earlier services, configs and secrets, restore on hosts without a cluster",
-            )
-        },
-    )
 }
 
 fn deferred_settings(hosts: &Hosts) -> Option<Finding> {

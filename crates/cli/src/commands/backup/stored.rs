@@ -7,7 +7,7 @@ use clap::Args;
 use config::{Config, Reads, Role, Suggest};
 use jiff::Timestamp;
 use product::archive::stored_backup::{
-    Condition, Details, Origin, Part, Reason, SWARM_EXPIRES, StoredBackup, UNPROVED,
+    Condition, Details, Origin, Part, Reason, StoredBackup, UNPROVED,
 };
 use product::backup::store::VerifiedBackup;
 use product::catalogue;
@@ -52,9 +52,7 @@ struct Row {
 impl Row {
     fn new(file: String, origin: Option<Origin>, parts: &BTreeMap<Part, Details>) -> Self {
         let mke_version = origin.as_ref().and_then(|it| it.mke_version().cloned());
-        // The restore of a plain swarm renews the certificate.
-        let swarm = parts.get(&Part::Swarm).filter(|_| mke_version.is_some());
-        let expires = swarm.and_then(|it| it.get(SWARM_EXPIRES));
+        let expires = origin.as_ref().and_then(|it| it.swarm_expires(parts));
         let unproved = parts.iter().filter(|(_, it)| it.contains_key(UNPROVED));
         Self {
             file,
@@ -65,7 +63,7 @@ impl Row {
             swarm_id: origin.map(|it| it.cluster),
             parts: parts.keys().copied().collect(),
             unproved: unproved.map(|(part, _)| *part).collect(),
-            swarm_expires: expires.and_then(|seconds| time(seconds.parse().ok()?)),
+            swarm_expires: expires.and_then(time),
         }
     }
 
