@@ -74,19 +74,17 @@ pub(crate) async fn unlocked(
     (config, options): (&Config, &BackupOptions),
     backups: Option<&Backups>,
 ) -> Result<BTreeSet<String>, CliError> {
-    let Some(backups) =
-        backups.filter(|backups| !backups.stored.is_empty() && config.mke.is_some())
-    else {
+    let backups = backups.filter(|backups| !backups.stored.is_empty());
+    let (Some(backups), Some(mke)) = (backups, &config.mke) else {
         return Ok(BTreeSet::new());
     };
     // A passphrase that cannot be read is reported if the run needs it.
     let given = passphrase::given(world, &config.backup, options)
         .await?
         .unwrap_or_default();
-    let mke = config.mke.as_ref().map(|mke| mke.version.as_str());
     let msr = config.msr.as_ref().map(|msr| msr.version.as_str());
     let is_of_other_release = |one: &StoredBackup| {
-        Some(one.origin.version.as_str()) != mke || one.detail(Part::Msr, MSR_VERSION) != msr
+        one.origin.version != mke.version.as_str() || one.detail(Part::Msr, MSR_VERSION) != msr
     };
     let found = backups.stored.iter().filter(|one| {
         one.origin.created >= backups.fresh_since

@@ -94,6 +94,12 @@ fn traits(host: &HostSnapshot) -> Option<HostTraits> {
     serde_json::from_value(traits).ok()
 }
 
+/// Returns whether MKE has yet to be installed. No configuration reproduces such hosts, so nothing is copied.
+pub fn starts_bare(snapshot: &Snapshot, config: &Config) -> bool {
+    let installed = snapshot.mke.as_deref().map(Version::parse);
+    config.mke.is_some() && !matches!(installed, Some(Ok(_)))
+}
+
 /// Returns the configurations to apply, in order, to reproduce the snapshot on bare hosts. The
 /// first installs the cluster and the rest upgrade engines. Empty if the snapshot has no cluster.
 pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
@@ -101,7 +107,7 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         .mke
         .as_deref()
         .and_then(|text| Version::parse(text).ok());
-    if mke.is_none() && config.mke.is_some() {
+    if starts_bare(snapshot, config) {
         return Vec::new();
     }
     let config = &crate::planned::before(&snapshot.steps, config);
@@ -132,8 +138,7 @@ pub fn stages(snapshot: &Snapshot, config: &Config) -> Vec<Config> {
         let hosts = nodes.iter().enumerate().filter_map(|(index, node)| {
             let mut host = host_of(node, config)?;
             host.index = index;
-            host.mcrupgradeskip =
-                config.stack().has(Stack::Mcr) && engine(node).is_some_and(|own| own < *version);
+            host.mcrupgradeskip = engine(node).is_some_and(|own| own < *version);
             Some(host)
         });
         stage.hosts = hosts.collect();

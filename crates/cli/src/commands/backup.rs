@@ -170,7 +170,8 @@ fn contents(backup: &StoredBackup, config: &Config) -> String {
     ];
     let names = |is_included: bool| {
         let relevant = all.iter().filter(|(part, _)| match part {
-            Part::Mke => config.mke.is_some(),
+            // No backup of a cluster with MKE leaves MKE out.
+            Part::Mke => is_included,
             Part::Msr => has_msr,
             Part::Swarm => true,
         });

@@ -261,7 +261,7 @@ async fn start(
     };
     match read {
         Ok(None) => {}
-        Ok(Some(snapshot)) if snapshot.mke.is_none() && config.mke.is_some() => {
+        Ok(Some(snapshot)) if copied::starts_bare(&snapshot, config) => {
             return Ok((Start::Bare, snapshot.steps));
         }
         Ok(Some(snapshot)) => {

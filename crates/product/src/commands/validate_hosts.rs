@@ -1,19 +1,51 @@
 //! Checks all hosts before any change, and reports every problem with a suggested fix.
 
-use config::Stack;
+use config::Stack::{self, Mke, Swarm};
 use phase::{Check, Finding, HostId};
 
+use self::AppliesTo::{All, New};
 use crate::check_id::CheckId;
 use crate::engine::{self, configure_mcr};
 use crate::facts::{EngineState, Facts};
 use crate::host::checks::{self};
 use crate::host::{conflicts, file_checks};
 use crate::ports::listeners;
-use crate::run::cluster::Mke;
-use crate::run::{ClusterDomain, Hosts, Run};
+use crate::run::{ClusterDomain, Hosts, cluster};
 use crate::swarm;
 
 pub struct ValidateHosts;
+
+#[derive(PartialEq, Eq)]
+enum AppliesTo {
+    All,
+    /// The hosts that have yet to join the swarm, or to get MKE.
+    New,
+}
+
+type HostCheck = fn(&Hosts, HostId, &Facts) -> Vec<Finding>;
+
+/// The checks of one host, each with the software that it concerns.
+#[rustfmt::skip]
+const CHECKS: &[(Stack, AppliesTo, HostCheck)] = &[
+    (Swarm, All, |_, id, facts| checks::file_systems(id, &facts.system.places)),
+    (Swarm, All, |_, id, facts| Vec::from_iter(checks::record(id, facts))),
+    (Swarm, All, package_database),
+    (Mke,   All, |_, id, facts| Vec::from_iter(checks::localhost_name(id, facts))),
+    (Swarm, All, |_, id, facts| Vec::from_iter(checks::internal_address(id, facts))),
+    (Swarm, All, |hosts, id, facts| Vec::from_iter(checks::proxies(&hosts.run, id, facts))),
+    (Mke,   New, |_, id, facts| Vec::from_iter(checks::kubernetes_name(id, facts))),
+    (Mke,   New, |hosts, id, facts| Vec::from_iter(checks::kubernetes_network(&hosts.run, id, facts))),
+    (Mke,   New, |hosts, id, facts| checks::resources(&hosts.run, id, facts)),
+    (Swarm, New, |hosts, id, facts| checks::ports_in_use(&hosts.run, id, facts)),
+    (Swarm, New, |hosts, id, facts| Vec::from_iter(checks::firewall(&hosts.run, id, facts))),
+    (Mke,   New, |hosts, id, facts| Vec::from_iter(checks::pod_interfaces(&hosts.run, id, facts))),
+    (Mke,   All, listeners::findings),
+    (Swarm, All, |_, id, facts| engine::checks::sources(id, facts)),
+    (Swarm, All, |hosts, id, facts| checks::files(&hosts.run, id, facts)),
+    (Swarm, All, |hosts, id, facts| file_checks::findings(&hosts.run, id, facts)),
+    (Swarm, All, |hosts, id, facts| engine::service_checks::findings(&hosts.run, id, facts)),
+    (Swarm, All, engine_settings),
+];
 
 impl Check<ClusterDomain> for ValidateHosts {
     fn id(&self) -> &'static str {
@@ -36,28 +68,12 @@ impl Check<ClusterDomain> for ValidateHosts {
             if !is_seen {
                 continue;
             }
-            found.extend(checks::file_systems(id, &facts.system.places));
-            found.extend(checks::record(id, facts));
-            if facts.engine.state == EngineState::Absent {
-                found.extend(checks::package_database(id, facts));
+            let is_new = hosts.cluster.mke == cluster::Mke::Absent || run.is_new_in_role(id, facts);
+            for (needs, applies_to, check) in CHECKS {
+                if run.has(*needs) && (is_new || *applies_to == All) {
+                    found.extend(check(hosts, id, facts));
+                }
             }
-            found.extend(checks::names(run, id, facts));
-            found.extend(checks::proxies(run, id, facts));
-            if hosts.cluster.mke == Mke::Absent || run.is_new_in_role(id, facts) {
-                found.extend(new_node(run, id, facts));
-            }
-            if run.has(Stack::Mke) {
-                found.extend(listeners::findings(hosts, id, facts));
-            }
-            found.extend(engine::checks::sources(id, facts));
-            found.extend(checks::files(run, id, facts));
-            found.extend(file_checks::findings(run, id, facts));
-            found.extend(engine::service_checks::findings(run, id, facts));
-            let settings = configure_mcr::problem(run, id, facts)
-                .or_else(|| configure_mcr::live_restore(facts));
-            found.extend(
-                settings.map(|(problem, hint)| CheckId::EngineSettings.error(id, problem, hint)),
-            );
         }
         found.extend(swarm::checks::pod_network(hosts));
         found.extend(engine::networks::findings(hosts));
@@ -67,16 +83,16 @@ impl Check<ClusterDomain> for ValidateHosts {
     }
 }
 
-/// Checks a host that has yet to join the swarm, or to get MKE.
-fn new_node(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let mut found = Vec::new();
-    if run.has(Stack::Mke) {
-        found.extend(checks::kubernetes_name(id, facts));
-        found.extend(checks::kubernetes_network(run, id, facts));
-        found.extend(checks::resources(run, id, facts));
+/// Only a host without an engine is sure to need its package manager.
+fn package_database(_: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
+    if facts.engine.state != EngineState::Absent {
+        return Vec::new();
     }
-    found.extend(checks::ports_in_use(run, id, facts));
-    found.extend(checks::firewall(run, id, facts));
-    found.extend(checks::pod_interfaces(run, id, facts));
-    found
+    Vec::from_iter(checks::package_database(id, facts))
+}
+
+fn engine_settings(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Finding> {
+    let problem = configure_mcr::problem(&hosts.run, id, facts)
+        .or_else(|| configure_mcr::live_restore(facts));
+    Vec::from_iter(problem.map(|(problem, hint)| CheckId::EngineSettings.error(id, problem, hint)))
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use config::Stack;
 use config::Suggest;
 use phase::{Finding, HostId};
 
@@ -240,8 +239,11 @@ pub(crate) fn split_managers(hosts: &Hosts) -> Option<Finding> {
     cluster.situation.strays.first()?;
     let members = Vec::from_iter(hosts.run.managers().into_iter().filter_map(swarm_of));
     let count = BTreeSet::from_iter(members.iter().map(|(_, swarm)| swarm)).len();
+    let any_has_mke = members
+        .iter()
+        .any(|(id, _)| swarm_has_mke(&hosts[*id].facts));
     let parts = Vec::from_iter(members.iter().map(|(id, (swarm, _))| {
-        let mke = if swarm_has_mke(&hosts[*id].facts) || !hosts.run.has(Stack::Mke) {
+        let mke = if swarm_has_mke(&hosts[*id].facts) || !any_has_mke {
             ""
         } else {
             " (without MKE)"

@@ -43,13 +43,16 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
             && !facts.packages.broken.iter().any(|name| name == OWN_ENGINE)
     };
     let is_default = matches!(run.config.mcr.source, PackageSource::Distribution);
-    let other = hosts.facts().find(has_other_engine).filter(|_| is_default);
+    let other = if is_default {
+        hosts.facts().find(has_other_engine)
+    } else {
+        None
+    };
     let finding = |(id, facts): (HostId, &Facts)| {
         // Other checks report an unsupported system, and a login that cannot become root.
-        facts
-            .platform()
-            .ok()
-            .filter(|_| facts.has_root() && run.may_change(id))?;
+        if facts.platform().is_err() || !facts.has_root() || !run.may_change(id) {
+            return None;
+        }
         let packages = of_engine(run, facts)?;
         let (message, hint) = if !are_needed(&packages, facts) {
             if !facts.engine.lacks_client {

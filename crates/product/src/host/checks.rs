@@ -150,31 +150,32 @@ pub(crate) fn proxies(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     })
 }
 
-pub(crate) fn names(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
-    let mut found = Vec::new();
-    if !facts.network.localhost_resolves && run.has(Stack::Mke) {
-        found.push(CheckId::LocalhostName.error(
+pub(crate) fn localhost_name(id: HostId, facts: &Facts) -> Option<Finding> {
+    (!facts.network.localhost_resolves).then(|| {
+        CheckId::LocalhostName.error(
             id,
             "the name `localhost` does not resolve",
             "add `127.0.0.1 localhost` to /etc/hosts",
-        ));
-    }
+        )
+    })
+}
+
+pub(crate) fn internal_address(id: HostId, facts: &Facts) -> Option<Finding> {
     let own = facts
         .network
         .addresses
         .iter()
         .any(|one| one.address.to_string() == facts.network.internal_address);
-    if !own {
-        found.push(CheckId::InternalAddress.error(
+    (!own).then(|| {
+        CheckId::InternalAddress.error(
             id,
             format!(
                 "the internal address `{}` is not an address of the host",
                 facts.network.internal_address
             ),
             "set `privateInterface` of this host to the interface of its private network",
-        ));
-    }
-    found
+        )
+    })
 }
 
 /// Kubernetes uses the lowercase host name as the node name, which must be a valid DNS name.

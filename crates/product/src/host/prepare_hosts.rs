@@ -80,13 +80,37 @@ pub(crate) fn changes_proxies(run: &Run, id: HostId, facts: &Facts) -> bool {
 /// Returns the missing packages that launchpad itself needs: its scripts reach the engine through curl.
 pub(crate) fn missing_tools(facts: &Facts) -> Vec<String> {
     // If the database is unreadable, every package seems to be missing.
-    let platform = facts.platform().ok();
-    let Some(platform) = platform.filter(|_| facts.packages.database_error.is_none()) else {
+    if facts.packages.database_error.is_some() {
+        return Vec::new();
+    }
+    let Ok(platform) = facts.platform() else {
         return Vec::new();
     };
     let missing = platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
     let tools = missing.into_iter().filter(|name| *name == "curl");
     tools.map(str::to_owned).collect()
+}
+
+/// Returns the packages that are not installed together with an engine.
+fn prerequisites(run: &Run, facts: &Facts) -> Vec<String> {
+    let has_engine = facts.engine.state != EngineState::Absent;
+    if !run.has(Stack::Mcr) {
+        // A new engine gets them in the same call of the package manager.
+        return if has_engine {
+            missing_tools(facts)
+        } else {
+            Vec::new()
+        };
+    }
+    // A host with MCR already has them, and a bundle installs them together with the engine.
+    match facts.platform() {
+        Ok(platform) if !has_engine && run.inputs.bundle.is_none() => {
+            let missing =
+                platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
+            missing.into_iter().map(str::to_owned).collect()
+        }
+        Ok(_) | Err(_) => Vec::new(),
+    }
 }
 
 fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
@@ -110,25 +134,12 @@ fn decide(run: &Run, id: HostId, facts: &Facts) -> Prepare {
         (Some(platform), Some(edit)) => platform.restarts_engine_for(edit),
         _ => false,
     };
-    let packages = match (&facts.engine.state, &platform) {
-        // A new engine gets them in the same call of the package manager.
-        (EngineState::Absent, _) if !run.has(Stack::Mcr) => Vec::new(),
-        _ if !run.has(Stack::Mcr) => missing_tools(facts),
-        // With a bundle, the prerequisites are installed together with the engine.
-        (EngineState::Absent, Some(platform)) if run.inputs.bundle.is_none() => {
-            let missing =
-                platform.missing_packages(Needed::ForRepository, &facts.packages.installed);
-            missing.into_iter().map(str::to_owned).collect()
-        }
-        // A host with an engine already has the prerequisites.
-        _ => Vec::new(),
-    };
     let Edit { set, unset, .. } = edit.clone().unwrap_or_default();
     Prepare {
         set,
         unset,
         proxies: proxy_settings.is_some() || changes_proxies,
-        packages,
+        packages: prerequisites(run, facts),
         leftovers: facts.files.leftovers.clone(),
         environment: edit,
         place: facts.paths().environment,

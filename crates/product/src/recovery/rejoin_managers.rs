@@ -25,7 +25,12 @@ pub(crate) enum LeaveOldSwarm {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Discard;
+// Saved plans have `null` for this change.
+#[serde(untagged)]
+pub(crate) enum Discard {
+    Swarm,
+    SwarmAndMke,
+}
 
 impl fmt::Display for Discard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -71,15 +76,17 @@ impl Phase<ClusterDomain> for LeaveOldSwarm {
         };
         let steps = hosts.cluster.with_standing(due).map(|id| {
             let name = hosts.run.name(id);
-            let loss = if hosts.run.has(Stack::Mke) {
-                format!(
-                    "the old swarm state of `{name}`, its running tasks, and its copy of MKE's data"
+            let (change, rest) = if hosts.run.has(Stack::Mke) {
+                (
+                    Discard::SwarmAndMke,
+                    "its running tasks, and its copy of MKE's data",
                 )
             } else {
-                format!("the old swarm state of `{name}`, and its running tasks")
+                (Discard::Swarm, "and its running tasks")
             };
+            let loss = format!("the old swarm state of `{name}`, {rest}");
             let volumes = Vec::from_iter(stale_volumes().map(Resource::Prefixed));
-            let step = Step::new(id, Discard, why, Disruption::Destroy);
+            let step = Step::new(id, change, why, Disruption::Destroy);
             step.losing_all(LossKind::Membership, loss, volumes)
         });
         Plan::steps_or_skip(steps.collect(), "no host has the state of a removed node")
@@ -107,7 +114,7 @@ impl Phase<ClusterDomain> for LeaveOldSwarm {
         let platform = facts.platform()?;
         // Leave first: the agent of the old swarm would recreate the containers.
         leave(cx, step.host, &*platform).await?;
-        if !cx.run.has(Stack::Mke) {
+        if matches!(step.change, Discard::Swarm) {
             return Ok(());
         }
         let volumes = Vec::from_iter(stale_volumes());

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::{Drain, Role, Stack};
+use config::{Drain, Role};
 use phase::{Effect, HostId, PlannedStep, StepKind};
 
 use crate::backup::back_up_mke::reuse_notice;
@@ -14,7 +14,7 @@ use crate::mke::install_mke_certificates::clients_notice;
 use crate::mke::worker_upgrade::{self, MANUAL, WorkerUpgrade};
 use crate::run::{DrainSettings, Hosts};
 use crate::safety::preconditions::runs_alone;
-use crate::swarm::majority::Leaderless;
+use crate::swarm::majority::{self, Leaderless};
 use crate::swarm::unlisted_nodes::unlisted_nodes;
 
 /// Maximum number of hosts that a notice names.
@@ -88,7 +88,7 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         let node = restarted(step);
         // The outage of a cluster that is too small for a quorum says more.
         if step.outage.is_none() {
-            let outage = mke_outage(step).filter(|_| run.has(Stack::Mke));
+            let outage = mke_outage(start, step);
             step.notices.extend(outage.map(str::to_owned));
             // A leader that is demoted restarts as a worker.
             if node.is_some_and(|(id, facts)| facts.swarm.is_leader && run.is_manager(*id)) {
@@ -226,7 +226,7 @@ fn other_survivors(start: &Hosts, forced: &str) -> Option<String> {
     let names: Vec<&str> = names.filter(|name| *name != forced).collect();
     (!names.is_empty()).then(|| {
         let names = names.join(", ");
-        let when = if start.run.has(Stack::Mke) {
+        let when = if majority::has_mke(start) {
             "once MKE is healthy, "
         } else {
             ""
@@ -236,7 +236,7 @@ fn other_survivors(start: &Hosts, forced: &str) -> Option<String> {
 }
 
 /// Returns the outage of a step that replaces MKE or MSR on all hosts.
-fn mke_outage(step: &PlannedStep) -> Option<&'static str> {
+fn mke_outage(start: &Hosts, step: &PlannedStep) -> Option<&'static str> {
     step.effects.iter().find_map(|effect| match effect {
         Effect::UpgradesMke => {
             Some("Outage: MKE's API can be unavailable while the managers are upgraded.")
@@ -245,7 +245,7 @@ fn mke_outage(step: &PlannedStep) -> Option<&'static str> {
             Some("Outage: MKE's API and all Kubernetes workloads are down until the restore has finished.")
         }
         Effect::RestoresMsr => Some("Outage: the registry is down until the restore has finished."),
-        Effect::ForcesSwarm => Some(
+        Effect::ForcesSwarm if majority::has_mke(start) => Some(
             "Outage: if MKE must be restored next, its API and all Kubernetes workloads are down meanwhile.",
         ),
         _ => None,

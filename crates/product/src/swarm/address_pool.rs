@@ -3,11 +3,12 @@
 
 use config::{Network, Stack};
 use phase::Finding;
+use serde::Serialize;
 
 use crate::check_id::CheckId;
 use crate::engine::networks::{self, UsedNetwork};
-use crate::run::Hosts;
 use crate::run::situation::Swarm;
+use crate::run::{Hosts, Run};
 
 /// The default pool is kept if this many of its networks are free.
 const FREE_NETWORKS: u32 = 256;
@@ -16,18 +17,57 @@ const FREE_NETWORKS: u32 = 256;
 /// swarms ever fill.
 const FIRST_NETWORKS: u32 = 16;
 
+/// How the pool of a new swarm is chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Policy {
+    /// The flags name the pool.
+    Configured,
+    /// Saved plans and rebuilt clusters of MKE keep the pool that earlier releases gave them.
+    AvoidPods,
+    /// This needs the facts of all hosts.
+    AvoidHosts,
+}
+
+impl Policy {
+    pub(super) fn of(run: &Run) -> Self {
+        if run.has(Stack::Mke) {
+            Self::AvoidPods
+        } else if run.config.has_address_pool() {
+            Self::Configured
+        } else {
+            Self::AvoidHosts
+        }
+    }
+}
+
+/// A pool that replaces the engine's default.
+#[derive(Debug, Serialize)]
+#[serde(transparent)]
+pub(super) struct Pool {
+    pub(super) network: String,
+    /// What the default would overlap.
+    #[serde(skip)]
+    pub(super) avoided: &'static str,
+}
+
 /// Returns the pool for a new swarm, unless the flags or the engine's default apply.
-///
-/// Without MKE, `hosts` must contain all hosts.
-pub(super) fn chosen(hosts: &Hosts) -> Option<String> {
+pub(super) fn chosen(hosts: &Hosts) -> Option<Pool> {
     let config = &hosts.run.config;
-    // Saved plans and rebuilt clusters of MKE keep the pool that earlier releases gave them.
-    if hosts.run.has(Stack::Mke) {
-        return config.non_overlapping_pool(&hosts.cluster.addresses);
+    match Policy::of(&hosts.run) {
+        Policy::Configured => None,
+        Policy::AvoidPods => Some(Pool {
+            network: config.non_overlapping_pool(&hosts.cluster.addresses)?,
+            avoided: "the network of pods",
+        }),
+        Policy::AvoidHosts => Some(Pool {
+            network: beside_hosts(hosts)?,
+            avoided: "the networks of the hosts",
+        }),
     }
-    if config.has_address_pool() {
-        return None;
-    }
+}
+
+fn beside_hosts(hosts: &Hosts) -> Option<String> {
+    let config = &hosts.run.config;
     let default = config.first_swarm_networks(None, FREE_NETWORKS);
     for taken in candidates_to_avoid(&networks::used(hosts)) {
         let is_taken = |own: &Network| taken.iter().any(|one| one.overlaps(*own));
@@ -48,7 +88,8 @@ pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     }
     let config = &hosts.run.config;
     let used = networks::used(hosts);
-    let first = config.first_swarm_networks(chosen(hosts).as_deref(), FIRST_NETWORKS);
+    let pool = chosen(hosts).map(|pool| pool.network);
+    let first = config.first_swarm_networks(pool.as_deref(), FIRST_NETWORKS);
     let (first, covered) = first.into_iter().find_map(|first| {
         let covered = used.iter().find(|one| one.occupied.overlaps(first))?;
         Some((first, covered))

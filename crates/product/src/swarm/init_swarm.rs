@@ -3,7 +3,6 @@
 use std::fmt;
 
 use async_trait::async_trait;
-use config::Stack;
 use phase::{
     Cleanup, Context, Disruption, Domain as _, Failure, Known, Phase, Plan, Scope, Step, StepKind,
 };
@@ -14,6 +13,7 @@ use crate::facts::SwarmState;
 use crate::images::sharing::Sharing;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm;
+use crate::swarm::address_pool::{Policy, Pool};
 
 pub struct InitSwarm;
 
@@ -25,10 +25,7 @@ pub struct InitSwarmOnLeader {
     pub flags: Vec<String>,
     /// The address pool to use if the default pool overlaps with other networks.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub pool: Option<String>,
-    /// What that pool avoids.
-    #[serde(skip)]
-    avoided: &'static str,
+    pool: Option<Pool>,
     /// User commands to run afterwards, without the leading `docker`.
     pub then: Vec<String>,
 }
@@ -37,7 +34,9 @@ impl fmt::Display for InitSwarmOnLeader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "create a swarm on {}", self.advertise)?;
         match &self.pool {
-            Some(pool) => write!(f, " with the address pool {pool}, beside {}", self.avoided),
+            Some(Pool { network, avoided }) => {
+                write!(f, " with the address pool {network}, beside {avoided}")
+            }
             None => Ok(()),
         }
     }
@@ -57,7 +56,7 @@ impl Phase<ClusterDomain> for InitSwarm {
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
         // The choice of the pool needs the networks of all hosts.
-        if !cluster.has_swarm() && !run.has(Stack::Mke) && !run.config.has_address_pool() {
+        if !cluster.has_swarm() && Policy::of(run) == Policy::AvoidHosts {
             return Scope::Together(run.ids().collect());
         }
         Scope::Together(cluster.leader.into_iter().collect())
@@ -81,11 +80,6 @@ impl Phase<ClusterDomain> for InitSwarm {
                 advertise: hosts.run.swarm_address(leader, &host.facts),
                 flags: mcr.swarm_install_flags.shell_words(),
                 pool: swarm::address_pool::chosen(hosts),
-                avoided: if hosts.run.has(Stack::Mke) {
-                    "the network of pods"
-                } else {
-                    "the networks of the hosts"
-                },
                 then: mcr.swarm_update_commands.clone(),
             };
             let why = "no manager is in a swarm";
@@ -123,7 +117,7 @@ impl Phase<ClusterDomain> for InitSwarm {
         // The swarm already exists if an earlier attempt lost its connection after creating it.
         if !hosts[step.host].facts.swarm.is_member() {
             let pool = change.pool.iter();
-            let pool = pool.map(|pool| format!("--default-addr-pool={pool}"));
+            let pool = pool.map(|pool| format!("--default-addr-pool={}", pool.network));
             let flags: Vec<String> = change.flags.iter().cloned().chain(pool).collect();
             cx.run.cache::<Sharing>().leave(step.host).await;
             swarm::init(&manager, &change.advertise, &flags).await?;
