@@ -55,7 +55,7 @@ pub fn recover(
     backups: Backups,
     sources: Sources,
 ) -> Manager<ClusterDomain> {
-    let mut base = command(connecting.clone(), Use::Run);
+    let mut base = command(connecting.clone(), Use::Recovery);
     base.observe.push(Box::new(InspectRaft));
     let chosen = sources.chosen.as_ref().filter(|_| !sources.allows_foreign);
     let origin = chosen.and_then(|backup| backup.origin.clone());

@@ -12,6 +12,7 @@ use crate::discovery::watched_paths::gather_with_files;
 use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
 use crate::facts::{Cause, Facts, NodeState};
 use crate::run::failure::log_unknown;
+use crate::run::lost::is_named;
 use crate::run::{ClusterDomain, Run};
 
 pub struct GatherFacts(pub Use);
@@ -22,6 +23,8 @@ pub enum Use {
     Run,
     /// Like `Run`, for a command that writes or removes the `files` of hosts.
     RunWithFiles,
+    /// Like `Run`, for a swarm that may just have lost its quorum.
+    Recovery,
     /// Producing an interactive report while the user waits.
     Report,
     /// Like `Report`, for the table of `describe hosts`, which needs few facts.
@@ -31,7 +34,7 @@ pub enum Use {
 impl Use {
     async fn gather(self, run: &Run, id: HostId) -> Result<Facts, Failure> {
         match self {
-            Self::Run | Self::Report => gather(run, id).await,
+            Self::Run | Self::Recovery | Self::Report => gather(run, id).await,
             Self::RunWithFiles => gather_with_files(run, id).await,
             Self::HostTable => Ok(run_script(run, id, |script| script.table_command())
                 .await?
@@ -44,6 +47,8 @@ impl Use {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Missing {
     Leader,
+    /// Any answer of the engine, which hangs for a while after the swarm has lost its quorum.
+    Answer,
     /// Node states. A new leader lists each node as unknown until its first heartbeat (up to 5 s).
     Nodes,
 }
@@ -52,6 +57,7 @@ impl Missing {
     fn is_in(self, facts: &Facts) -> bool {
         match self {
             Self::Leader => facts.is_without_leader(),
+            Self::Answer => facts.is_hanging(),
             Self::Nodes => facts
                 .nodes
                 .values()
@@ -59,16 +65,30 @@ impl Missing {
         }
     }
 
+    fn awaited(self) -> &'static str {
+        match self {
+            Self::Leader | Self::Nodes => "the election of a leader",
+            Self::Answer => "the engine to answer",
+        }
+    }
+
     fn what(self) -> &'static str {
         match self {
             Self::Leader => "the managers of the swarm elect a leader",
+            Self::Answer => "engines hang for a while after the swarm loses quorum",
             Self::Nodes => "the nodes have not reported to the new leader yet",
         }
     }
 }
 
 /// An election takes 10 to 20 s.
-const RUN_TIMEOUTS: &[(Missing, Duration)] = &[(Missing::Leader, Duration::from_secs(30))];
+const ELECTION: (Missing, Duration) = (Missing::Leader, Duration::from_secs(30));
+
+const RUN_TIMEOUTS: &[(Missing, Duration)] = &[ELECTION];
+
+/// The engine can begin to hang during the wait for a leader, so its answer comes last.
+const RECOVERY_TIMEOUTS: &[(Missing, Duration)] =
+    &[ELECTION, (Missing::Answer, Duration::from_secs(180))];
 
 const REPORT_TIMEOUTS: &[(Missing, Duration)] = &[
     (Missing::Leader, Duration::from_secs(15)),
@@ -99,6 +119,8 @@ impl Observe<ClusterDomain> for GatherFacts {
         // Facts gathered during an election are unusable, so wait for it to finish.
         let waits = match self.0 {
             Use::Run | Use::RunWithFiles => RUN_TIMEOUTS,
+            Use::Recovery if is_named(&cx.run, id, facts) => RUN_TIMEOUTS,
+            Use::Recovery => RECOVERY_TIMEOUTS,
             Use::Report | Use::HostTable => REPORT_TIMEOUTS,
         };
         for (missing, limit) in waits {
@@ -122,7 +144,7 @@ impl Observe<ClusterDomain> for GatherFacts {
         let address = facts.network.internal_address.clone();
         emit_fact(cx, id, "internal_address", address.into());
         match self.0 {
-            Use::Run | Use::RunWithFiles | Use::Report => {
+            Use::Run | Use::RunWithFiles | Use::Recovery | Use::Report => {
                 emit_versions(cx, id, &Facts::default(), facts)
             }
             Use::HostTable => {
@@ -157,7 +179,7 @@ async fn wait_for(
     let last = Mutex::new(None);
     let keep = |seen| *last.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
     let polling = Polling::until(limit);
-    let settled = cx.wait_until(id, "the election of a leader", polling, || async {
+    let settled = cx.wait_until(id, missing.awaited(), polling, || async {
         let seen = facts_for.gather(&cx.run, id).await?;
         let polled = match missing.is_in(&seen) {
             true => Polled::NotYet(missing.what().to_owned()),

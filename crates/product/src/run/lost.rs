@@ -6,7 +6,7 @@ use config::{Config, Host, Role};
 use phase::HostId;
 
 use crate::facts::Facts;
-use crate::run::Hosts;
+use crate::run::{Hosts, Run};
 
 /// Returns whether `given` is one of the names and addresses that launchpad prints for a host.
 /// `name` is the host's entry in [`Config::host_names`].
@@ -53,6 +53,12 @@ pub(crate) fn hosts_named(hosts: &Hosts, given: &str) -> Vec<HostId> {
         )
     };
     run.ids().filter(is_named).collect()
+}
+
+/// Returns whether `--lost` names this host.
+pub(crate) fn is_named(run: &Run, id: HostId, facts: &Facts) -> bool {
+    let mut lost = run.lost_managers().iter();
+    lost.any(|given| is_name_of(given, run.host_config(id), run.name(id), Some(facts)))
 }
 
 /// Returns the hosts that `--lost` names.

@@ -1,6 +1,9 @@
 //! Tests what `recover` requires before it forces a swarm, what it keeps, and the names that it accepts.
 
+use std::time::Duration;
+
 use fleet::access::AccessFault;
+use fleet::fault::{Fault, Trigger};
 use fleet::scenario::Scenario;
 
 use crate::recovery::restore::Backup;
@@ -33,6 +36,19 @@ async fn assert_addresses(site: &Site, listen: &str, data_path: &str) {
         r#""ListenAddr":"{listen}:2377","AdvertiseAddr":"10.77.1.1:2377","DataPathAddr":"{data_path}""#
     );
     site.on("m1", &format!("grep -qF '{wanted}' {STATE}")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn waits_for_a_survivor_that_hangs_briefly() {
+    let site = three_managers().await;
+    lose_majority(&site).await;
+    let hang = Fault::HangEngine(Some(Duration::from_secs(100)));
+    site.fleet
+        .schedule_fault(site.id("m1"), Trigger::At(site.fleet.elapsed()), hang);
+
+    let plan = site.expect("recover --lost m2,m3 --dry-run", 3).await;
+
+    assert_has(&plan.stdout, "make this host the only manager");
 }
 
 #[tokio::test(start_paused = true)]
