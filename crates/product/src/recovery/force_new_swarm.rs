@@ -35,6 +35,9 @@ pub(crate) struct Force {
     /// The address and port at which the swarm knows the manager. `None` if an interrupted run has
     /// already forced the swarm.
     advertise: Option<String>,
+    /// The flags for the address pool, if an interrupted run may have forced the swarm without them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pool: Vec<String>,
     /// The names of the managers to remove, by node id.
     removed: BTreeMap<String, String>,
 }
@@ -43,6 +46,9 @@ impl fmt::Display for Force {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.advertise.is_some() {
             f.write_str("make this host the only manager (`--force-new-cluster`), and ")?;
+        }
+        if !self.pool.is_empty() {
+            f.write_str("set the address pool again (`--force-new-cluster`), and ")?;
         }
         let names: BTreeSet<&str> = self.removed.values().map(String::as_str).collect();
         write!(f, "remove {}", Vec::from_iter(names).join(", "))
@@ -108,6 +114,11 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
             let addresses = Addresses::read(cx, id, &hosts[id].facts, NODE_STATE).await?;
             let facts = force_on(cx, id, addresses, advertise, &[]).await?;
             hosts[id].facts.update(facts);
+        } else if !step.change.pool.is_empty() {
+            let addresses = Addresses::read(cx, id, &hosts[id].facts, NODE_STATE).await?;
+            let advertise = cx.run.swarm_address(id, &hosts[id].facts);
+            let facts = force_on(cx, id, addresses, &advertise, &step.change.pool).await?;
+            hosts[id].facts.update(facts);
         }
         if has_mke(hosts) {
             mark(cx, id, &hosts[id].facts, &[Marker::Recovering.with("true")]).await?;
@@ -128,6 +139,7 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
             true => format!("[{address}]:{port}"),
             false => format!("{address}:{port}"),
         }),
+        pool: Vec::new(),
         removed: others
             .map(|node| (node.clone(), swarm.name(node).to_owned()))
             .collect(),
@@ -147,13 +159,28 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
         .collect();
     // None of these nodes has a vote, so the safety check is the same for each.
     let first = removed.keys().next()?.clone();
+    let leader = hosts.cluster.leader?;
     let change = Force {
         advertise: None,
+        pool: pool_to_repeat(hosts.facts_of(leader)?),
         removed,
     };
     let why = "a new swarm was forced, but it still lists the old managers";
-    let step = Step::new(hosts.cluster.leader?, change, why, Disruption::Destroy);
+    let step = Step::new(leader, change, why, Disruption::Destroy);
     Some(step.for_node(first, "old managers"))
+}
+
+/// Returns the flags for a custom pool. The facts do not show whether a forced swarm still uses it.
+fn pool_to_repeat(leader: &Facts) -> Vec<String> {
+    let voters = leader
+        .nodes
+        .values()
+        .filter(|node| node.is_manager() && !node.is_expelled());
+    // Forcing would expel a manager that has joined since, and fails with autolock.
+    if voters.count() > 1 || leader.swarm.has_autolock {
+        return Vec::new();
+    }
+    pool_flags::flags(&pool_flags::details(&leader.swarm))
 }
 
 /// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,

@@ -204,3 +204,29 @@ async fn a_forced_swarm_is_given_its_address_pool_again() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_recovery_sets_the_address_pool_unless_a_manager_has_joined() {
+    for has_joined in [false, true] {
+        let mut site = bare("debian-13", &["m1", "m2", "w1"], &[]);
+        site.edits.push((
+            "mcr: {",
+            "mcr: {swarmInstallFlags: [--default-addr-pool=10.200.0.0/16]",
+        ));
+        site.expect("apply", 0).await;
+        site.wipe("m2").await;
+        site.on("m1", "docker swarm init --force-new-cluster").await;
+        settle().await;
+        if has_joined {
+            site.on("m1", "docker node promote w1").await;
+            settle().await;
+        }
+
+        let ran = site.expect("recover --lost m2 --yes", 0).await;
+
+        assert_eq!(
+            ran.log().contains("'--default-addr-pool=10.200.0.0/16'"),
+            !has_joined
+        );
+    }
+}
