@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::{Stack, Suggest, Version};
+use phase::event::AVAILABILITY;
 use phase::step::REQUESTED;
 use phase::{
     Check, Cleanup, Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step,
@@ -15,6 +16,7 @@ use rig::command::{Command, Effect};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde::Serialize;
+use serde_json::json;
 
 use crate::archive::stored_backup::{Details, Part, Reason, SWARM_ADDRESS, SWARM_ENGINE};
 use crate::backup::back_up_mke::warn_if_unproved;
@@ -22,8 +24,9 @@ use crate::backup::origin::origin;
 use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
 use crate::check_id::CheckId;
+use crate::discovery::emit_fact;
 use crate::engine::restart::{start, wait_until_ready};
-use crate::facts::{Certificate, Facts, UnitState};
+use crate::facts::{Availability, Certificate, Facts, UnitState};
 use crate::host::checks::privilege;
 use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
@@ -135,6 +138,12 @@ impl Phase<ClusterDomain> for BackUpSwarm {
         let kept = part.keep().await.map_err(cannot_write)?;
         warn_if_unproved(cx, &kept.backup, Part::Swarm);
         wait_until_ready(cx, id, &*facts.platform()?, true).await?;
+        // A node that stays drained or paused must not be called back in service.
+        if let Some(node) = facts.node_id().and_then(|own| facts.nodes.get(own))
+            && node.availability != Availability::Active
+        {
+            emit_fact(cx, id, AVAILABILITY, json!(node.availability));
+        }
         health::gate(cx, id, hosts).await
     }
 

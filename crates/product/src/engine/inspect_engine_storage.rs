@@ -146,7 +146,12 @@ fn rejection(facts: &Facts, start: &Start, text: Option<&str>, stderr: &str) -> 
     let flag = names
         .filter(|name| error.contains(name))
         .max_by_key(String::len);
+    let on_host = next_start::parse(facts.files.texts.daemon_json.as_deref()).unwrap_or_default();
+    let is_new = |key: &str| settings.get(key) != on_host.get(key);
     match (refused_setting::mentioned_key(&settings, stderr), flag) {
+        (Some(key), _) if is_new(key) => {
+            format!("`mcrConfig` has `{key}`, which `dockerd --validate` rejects")
+        }
         (Some(key), _) => format!("{path} has `{key}`, which `dockerd --validate` rejects"),
         (None, Some(flag)) => format!("its service passes `{flag}`, which `dockerd` rejects"),
         (None, None) if start.custom_files().is_empty() => {

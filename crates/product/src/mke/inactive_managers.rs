@@ -7,6 +7,7 @@ use crate::check_id::CheckId;
 use crate::facts::{Availability, Facts, Node};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
+use crate::swarm;
 use crate::swarm::node_changes::chosen_availability;
 
 /// Warns before the installer runs. This is no error, because only the simulated installer is known to fail.
@@ -52,7 +53,7 @@ fn nodes(hosts: &Hosts) -> impl Iterator<Item = (&String, &Node)> {
 }
 
 fn activation(names: &[&str]) -> String {
-    let command = |name: &&str| format!("docker node update --availability active {name}");
+    let command = |name: &&str| swarm::nodes::activation(name);
     let commands: Vec<String> = names.iter().map(command).collect();
     format!("run `{}` on a manager", commands.join(" && "))
 }

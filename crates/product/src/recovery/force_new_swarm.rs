@@ -12,8 +12,9 @@ use phase::{
 use rig::Command;
 use serde::Serialize;
 
+use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
-use crate::facts::{Facts, SwarmState};
+use crate::facts::{Availability, Facts, SwarmState};
 use crate::recovery::addresses::{Addresses, NODE_STATE};
 use crate::recovery::validate_recovery::select;
 use crate::run::failure::explain_or;
@@ -123,8 +124,32 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
         if has_mke(hosts) {
             mark(cx, id, &hosts[id].facts, &[Marker::Recovering.with("true")]).await?;
         }
+        warn_if_inactive(cx, id, &hosts[id].facts);
         let old = OldManagers::of(hosts.iter());
         record_and_remove(cx, id, &hosts[id].facts, &old.ids()).await
+    }
+}
+
+/// The plan cannot say this, because a swarm without a leader does not list its nodes.
+fn warn_if_inactive(cx: &Context<ClusterDomain>, id: HostId, facts: &Facts) {
+    let Some(node) = facts.node_id().and_then(|own| facts.nodes.get(own)) else {
+        return;
+    };
+    if node.availability != Availability::Active {
+        let message = format!(
+            "the node's availability is `{}`, so it does not take over the tasks of the lost managers",
+            node.availability
+        );
+        let hint = format!(
+            "if no other node can run them, run `{}` on this host",
+            nodes::activation(&node.hostname)
+        );
+        cx.warn_of(
+            CheckId::NodeInactive.as_str(),
+            Some(id),
+            message,
+            Some(&hint),
+        );
     }
 }
 

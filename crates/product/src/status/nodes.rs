@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use config::{Stack, Suggest};
-use phase::HostId;
+use phase::{Finding, HostId};
 use serde::Serialize;
 
 use super::Survey;
@@ -14,8 +14,9 @@ use crate::facts::{Availability, LABEL_DRAINED, Node, NodeState, Reachability};
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::run::standing::Standing;
+use crate::swarm::nodes::activation;
 use crate::swarm::prune;
-use crate::swarm::unlisted_nodes::node_of;
+use crate::swarm::unlisted_nodes::{node_of, removal};
 use crate::tool::names::MKE_PREFIX;
 
 /// The numbers of the swarm's nodes.
@@ -52,6 +53,12 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
     let mut ready = 0;
     for (owner, id, node) in ordered {
         let name = owner.map_or(node.hostname.as_str(), |id| run.name(id));
+        if owner.is_none()
+            && let Some(finding) = replaced(hosts, id, node)
+        {
+            problems.push(finding);
+            continue;
+        }
         state(hosts, owner, name, (id, node), problems);
         let in_mke = survey.mke_nodes().map(|listed| listed.readiness(id));
         match in_mke.filter(|in_mke| !in_mke.health.is_healthy()) {
@@ -77,6 +84,30 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) -> Option<Node
         ready,
         total: nodes.len(),
     })
+}
+
+/// Reports a node that is down because its host has joined again. That host is not lost.
+fn replaced(hosts: &Hosts, id: &str, node: &Node) -> Option<Finding> {
+    if !node.is_down() {
+        return None;
+    }
+    let host = prune::wiped_host(hosts, node)?;
+    let own = hosts[host].facts.node_id()?;
+    let is_clone = hosts
+        .facts()
+        .any(|(other, facts)| other != host && facts.node_id() == Some(own));
+    if is_clone || !hosts.cluster.nodes.contains_key(own) {
+        return None;
+    }
+    let message =
+        format!("the host has joined as a new node, and its old node {id} is still in the swarm");
+    let plan = run_hint(&hosts.run, Suggest::Plan);
+    let hint = if prune::is_selected(&hosts.run, id, node) {
+        format!("its removal is pending: {plan}")
+    } else {
+        format!("{}, then {plan}", removal(id, node))
+    };
+    Some(CheckId::OldNode.error(host, message, hint))
 }
 
 /// Reports a node that is ready only in the swarm.
@@ -154,8 +185,7 @@ fn state(
         // Docker recommends draining the managers, to keep tasks off them.
         return;
     } else {
-        let update = ["docker", "node", "update", "--availability", "active"];
-        let update = rig::shell::show(update.into_iter().chain([node.hostname.as_str()]));
+        let update = activation(&node.hostname);
         let message = match node.availability {
             Availability::Drain => "the node is drained",
             _ => "the node is paused",

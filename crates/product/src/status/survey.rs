@@ -142,7 +142,9 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         }
     }
     let login = asking.login.lock().await.take();
-    let listing = asking.services.lock().await.take();
+    let listing = asking
+        .current_services(&hosts, asking.deadline + second)
+        .await;
     let services = listing.map(|read| Ok(shortages::judge(read?, &hosts)));
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
@@ -191,8 +193,8 @@ struct Asking<'r> {
     deadline: Instant,
     /// Locked while a manager tests the login.
     login: Mutex<Option<Result<Login, Failure>>>,
-    /// Locked while a manager lists the services.
-    services: Mutex<Option<Result<Listing, Failure>>>,
+    /// The manager that has listed the services, and its answer. Locked during the query.
+    services: Mutex<Option<(HostId, Result<Listing, Failure>)>>,
     /// Locked while the password of MSR is in use, so that it is not sent again after a rejection.
     is_refused: Mutex<bool>,
     /// The managers that have no installer, and whose stored CA cannot be read.
@@ -223,7 +225,7 @@ impl Asking<'_> {
         if run.is_manager(id) {
             let Some(port) = run.controller_port() else {
                 let facts = gathering.await?;
-                self.list_services(host, &facts).await;
+                self.list_services(id, host, &facts).await;
                 return Ok((facts, None));
             };
             let certificate = self.certificate(host, port);
@@ -232,7 +234,7 @@ impl Asking<'_> {
             let (etcd, ..) = tokio::join!(
                 self.etcd(id, &facts),
                 self.test_login(id, &facts),
-                self.list_services(host, &facts)
+                self.list_services(id, host, &facts)
             );
             facts.probed.etcd = etcd;
             if let Some(failure) = self.without_ca.lock().await.get(&id) {
@@ -271,11 +273,33 @@ impl Asking<'_> {
     }
 
     /// Lists the services on a manager that has a leader, unless another manager has done so.
-    async fn list_services(&self, host: &Host, facts: &Facts) {
+    async fn list_services(&self, id: HostId, host: &Host, facts: &Facts) {
         let mut found = self.services.lock().await;
         if found.is_none() && !facts.nodes.is_empty() {
-            *found = Some(self.in_time(shortages::read(host, &facts.nodes)).await);
+            *found = Some((id, self.in_time(shortages::read(host, &facts.nodes)).await));
         }
+    }
+
+    /// Returns the listed services. The fastest manager may have a stale copy of the swarm, which only the
+    /// facts of all managers show; the leader is then asked instead.
+    async fn current_services(
+        &self,
+        hosts: &Hosts,
+        deadline: Instant,
+    ) -> Option<Result<Listing, Failure>> {
+        let (asked, listing) = self.services.lock().await.take()?;
+        let cluster = &hosts.cluster;
+        if !cluster.old_managers().returned.contains(&asked)
+            && !cluster.situation.strays.contains(&asked)
+        {
+            return Some(listing);
+        }
+        if cluster.nodes.is_empty() {
+            return None;
+        }
+        let leader = self.run.host(cluster.leader?).ok()?;
+        let listing = timeout_at(deadline, shortages::read(leader, &cluster.nodes)).await;
+        Some(listing.unwrap_or_else(|_elapsed| Err(Failure::new(TOO_LATE))))
     }
 
     /// Tests the login on a manager whose MKE is healthy, unless another manager has done so.

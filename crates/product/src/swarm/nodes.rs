@@ -97,9 +97,19 @@ pub(crate) async fn remove(
     removed.map(drop)
 }
 
+/// Returns the command with which an operator activates a node. Nodes choose their own names, so it is quoted.
+pub(crate) fn activation(name: &str) -> String {
+    rig::shell::show(["docker", "node", "update", "--availability", "active", name])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn activation_quotes_the_name_of_the_node() {
+        assert!(activation("a b").ends_with(" active 'a b'"));
+    }
 
     #[test]
     fn does_not_treat_an_error_response_as_a_completed_demotion() {

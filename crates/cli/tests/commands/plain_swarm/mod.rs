@@ -1,5 +1,6 @@
 //! Tests `kind: swarm`.
 
+mod advice;
 mod backups;
 mod engines;
 mod life;
