@@ -187,14 +187,18 @@ pub(crate) async fn print_ca(
     selinux_enforcing: bool,
 ) -> Result<Option<String>, Failure> {
     let arguments = ["dump-certs", "--ca"];
-    let Some(text) = ask(
+    let printed = ask(
         host,
         &crate::tool::MKE,
         image,
         selinux_enforcing,
         &arguments,
     )
-    .await?
+    .await;
+    let Some(text) = printed.map_err(|failure| Failure {
+        message: "cannot read the CA certificate of MKE".to_owned(),
+        ..failure
+    })?
     else {
         return Ok(None);
     };

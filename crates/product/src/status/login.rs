@@ -40,12 +40,18 @@ pub(super) async fn client(
     let (host, mke) = (run.host(id)?, run.config.expect_mke());
     let image = installer_image(run, facts);
     let selinux = facts.system.selinux_enforcing;
-    let mut trusted = match installer::print_ca(host, &image, selinux).await? {
-        Some(printed) => printed,
-        None => match ca::read_stored(host, facts).await {
+    let mut trusted = match installer::print_ca(host, &image, selinux).await {
+        Ok(Some(printed)) => printed,
+        Ok(None) => match ca::read_stored(host, facts).await {
             Ok(stored) => stored,
             Err(failure) => return Ok(Err(failure)),
         },
+        // No container starts on a full disk, which `status` reports by itself.
+        Err(failure) if facts.is_unwritable() => match ca::read_stored(host, facts).await {
+            Ok(stored) => stored,
+            Err(_) => return Ok(Err(failure)),
+        },
+        Err(failure) => return Err(failure),
     };
     if let Some(own) = &mke.certificates {
         trusted = format!("{trusted}\n{}", own.ca.expose_secret());

@@ -180,5 +180,17 @@ async fn an_unreadable_ca_names_the_manager_that_failed() {
 
     let ran = site.expect("roll --reboot --only w1 --dry-run", 1).await;
 
-    assert_has(&ran.stderr, "m2: cannot ask");
+    assert_has(&ran.stderr, "m2: cannot read the CA certificate of MKE");
+    assert_has(&ran.stderr, "[mke-login]");
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_logs_in_to_mke_despite_a_full_disk() {
+    let site = Site::installed(&["m1"], &[]).await;
+    fill(&site.fleet, site.id("m1")).await;
+
+    let status = run(&site.fleet, &site.config(), "status").await.stdout;
+
+    assert_has(&status, "[file-system]");
+    assert!(!status.contains("[mke-login]"), "{status}");
 }

@@ -12,6 +12,7 @@ use rustls::pki_types::pem::PemObject as _;
 use secrecy::ExposeSecret;
 use tokio::sync::{Mutex, OnceCell};
 
+use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::Facts;
 use crate::images::installer_image::InstallerImage;
@@ -260,6 +261,7 @@ async fn ask_managers(
                     Err(failure) => {
                         let failure = Failure {
                             unreachable: false,
+                            id: Some(CheckId::MkeLogin.as_str().to_owned()),
                             ..failure
                         };
                         failures.insert(*id, failure.on_host(cx.run.name(*id)));
