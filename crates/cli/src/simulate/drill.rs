@@ -18,7 +18,7 @@ const NOTICE: Duration = Duration::from_secs(60);
 pub(super) struct Drill {
     /// Holds the backups of the simulated cluster, apart from those of the real one.
     backups: TempDir,
-    /// Whether the cluster can be backed up.
+    /// MKE is restored in place, but a plain swarm only after the loss of all its managers.
     has_mke: bool,
     /// The name and the configuration of each manager.
     managers: Vec<(String, Host)>,
@@ -35,7 +35,7 @@ impl Drill {
         let hosts = config.host_names().into_iter().zip(config.hosts.clone());
         let managers = Vec::from_iter(hosts.filter(|(_, host)| host.role == Role::Manager));
         let lost = match arguments.command {
-            RehearsedCommand::Recover => lost_managers(&arguments.lost, &managers, config)?,
+            RehearsedCommand::Recover => lost_managers(&arguments.lost, &managers)?,
             _ if !arguments.lost.is_empty() => {
                 let text = "`--lost` needs `--command recover`";
                 return Err(CliError::Usage(text.to_owned()));
@@ -65,22 +65,28 @@ impl Drill {
         let lost = lost.collect::<Result<Vec<HostId>, CliError>>()?;
         let directory = format!("--backup-dir={}", self.backups.path().display());
         let config = words.iter().skip_while(|word| *word != "--config").take(2);
-        let mut backup = vec!["launchpad", "backup", &directory];
+        let mut backup = vec!["launchpad", "backup", "--yes", &directory];
         backup.extend(config.map(String::as_str));
-        if self.has_mke {
+        let is_restore = self.lost.is_empty();
+        // `recover` needs a backup only for MKE.
+        if is_restore || self.has_mke {
             let made = simulate::install(fleet, setting, &backup).await;
             made.map_err(|why| {
                 CliError::Usage(format!("the simulated cluster cannot be backed up: {why}"))
             })?;
         }
-        let subject = match self.lost.is_empty() {
-            true => self.backup_file()?,
-            false => self.lose_managers(fleet, &lost).await,
+        if is_restore && !self.has_mke {
+            self.lose_swarm(fleet).await?;
+        }
+        let subject = if is_restore {
+            self.backup_file()?
+        } else {
+            self.lose_managers(fleet, &lost).await
         };
         Ok(vec![subject, directory, "--yes".to_owned()])
     }
 
-    /// Returns the MKE part of the only backup: the file with the shortest name that is encrypted.
+    /// Returns the main part of the only backup: the file with the shortest name that is encrypted.
     fn backup_file(&self) -> Result<String, CliError> {
         let entries = std::fs::read_dir(self.backups.path()).map_err(local)?;
         let paths = entries.flatten().map(|entry| entry.path());
@@ -106,6 +112,17 @@ impl Drill {
         found.ok_or_else(|| CliError::Usage(unknown()))
     }
 
+    /// Makes all managers discard their state. They keep their engines, whose versions may come from saved facts.
+    async fn lose_swarm(&self, fleet: &Fleet) -> Result<(), CliError> {
+        for (name, _) in &self.managers {
+            let host = self.find_manager(fleet, name)?;
+            // This fails on a new manager, which has no state to discard.
+            fleet.run_script(host, "docker swarm leave --force").await;
+        }
+        tokio::time::sleep(NOTICE).await;
+        Ok(())
+    }
+
     /// Switches the managers off, and returns the `--lost` flag.
     async fn lose_managers(&self, fleet: &Fleet, lost: &[HostId]) -> String {
         for host in BTreeSet::from_iter(lost) {
@@ -122,17 +139,10 @@ fn local(source: std::io::Error) -> CliError {
 }
 
 /// Returns the names of the managers to lose: by default, all but the first.
-fn lost_managers(
-    named: &[String],
-    managers: &[(String, Host)],
-    config: &Config,
-) -> Result<Vec<String>, CliError> {
+fn lost_managers(named: &[String], managers: &[(String, Host)]) -> Result<Vec<String>, CliError> {
     if managers.len() < 2 {
         let error = CliError::Usage("a cluster with one manager has no survivor".to_owned());
-        return Err(match config.mke {
-            Some(_) => error.hint("rehearse `--command restore`"),
-            None => error,
-        });
+        return Err(error.hint("rehearse `--command restore`"));
     }
     Ok(match named.is_empty() {
         true => managers[1..].iter().map(|(name, _)| name.clone()).collect(),

@@ -74,7 +74,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
         },
         text,
     ) = configuration(world, &arguments.cluster).await?;
-    refuse_other_kind(arguments, &config)?;
+    if arguments.bundle.is_some() {
+        configuration::require(&config, config::Stack::Mke, "--bundle", "omit it")?;
+    }
     let mut scenario = scenario(world, arguments.scenario.as_deref()).await?;
     let (start, planned) = start(world, arguments, &config).await?;
     if let Start::Copied(_, snapshot) = &start {
@@ -209,23 +211,6 @@ fn refuse_other_flags(arguments: &RehearseArguments) -> Result<(), CliError> {
         return Ok(());
     };
     Err(CliError::Usage(text.to_owned()))
-}
-
-/// Rejects what `kind: swarm` lacks before a cluster is installed for it. `apply` rejects its own flags.
-fn refuse_other_kind(arguments: &RehearseArguments, config: &Config) -> Result<(), CliError> {
-    let what = if arguments.command == RehearsedCommand::Restore {
-        "--command restore"
-    } else if arguments.bundle.is_some() {
-        "--bundle"
-    } else {
-        return Ok(());
-    };
-    if config.mke.is_some() {
-        return Ok(());
-    }
-    Err(CliError::Usage(format!(
-        "`{what}` does not apply to `kind: swarm`"
-    )))
 }
 
 /// Returns the initial state, and the steps that were planned in it. The default is bare for `apply`,

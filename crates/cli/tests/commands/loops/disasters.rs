@@ -48,10 +48,17 @@ pub(crate) enum Disaster {
 }
 
 impl Disaster {
-    /// The others strike MKE or MSR, or leave nothing but a backup.
+    /// The others strike MKE or MSR.
     fn applies_to_a_swarm(self) -> bool {
         self.leaves_cluster_working()
-            || matches!(self, Self::Managers(1 | 2) | Self::SecondRecovery)
+            || matches!(
+                self,
+                Self::Managers(_) | Self::AllHosts | Self::SecondRecovery
+            )
+    }
+
+    fn leaves_a_manager(self) -> bool {
+        !matches!(self, Self::Managers(3) | Self::AllHosts)
     }
 
     fn leaves_cluster_working(self) -> bool {
@@ -104,6 +111,8 @@ struct Trial {
     /// Whether a scheduled `apply` has created a swarm, which no restore replaces.
     has_new_swarm: bool,
     cluster_works: bool,
+    /// Whether scheduled jobs have `protect`. A lost plain swarm needs it: no restore replaces the empty one of an `apply`.
+    protects_jobs: bool,
 }
 
 pub(crate) fn run(seed: u64) -> Result<(), String> {
@@ -121,7 +130,7 @@ fn run_with(seed: u64, mut rng: SmallRng, kind: Kind, disaster: Disaster) -> Res
         disaster,
         are_wiped: rng.random(),
         has_msr: rng.random_ratio(1, 3) && kind.has_mke() || disaster == Disaster::MsrLost,
-        has_swarm_backup: rng.random(),
+        has_swarm_backup: rng.random::<bool>() || !kind.has_mke(),
     };
     block_on_simulated(async {
         let mut trial = Trial {
@@ -130,6 +139,7 @@ fn run_with(seed: u64, mut rng: SmallRng, kind: Kind, disaster: Disaster) -> Res
             commands: 0,
             has_new_swarm: false,
             cluster_works: disaster.leaves_cluster_working(),
+            protects_jobs: !scenario.kind.has_mke() && !disaster.leaves_a_manager(),
         };
         let result = trial.run(scenario).await;
         result.map_err(|why| format!("{scenario:?}\n{}\n{why}", trial.operator.history.join("\n")))
@@ -143,7 +153,7 @@ impl Trial {
         settle().await;
         operator.on(MANAGERS[0], PLANT).await?;
         let data = operator.data().await?;
-        let line = if scenario.has_swarm_backup || !scenario.kind.has_mke() {
+        let line = if scenario.has_swarm_backup {
             "backup --swarm --yes"
         } else {
             "backup"
@@ -158,10 +168,7 @@ impl Trial {
         if self.operator.data().await? != data {
             return Err("the cluster has lost its data".to_owned());
         }
-        let has_survivor = !matches!(
-            scenario.disaster,
-            Disaster::Managers(3) | Disaster::AllHosts
-        );
+        let has_survivor = scenario.disaster.leaves_a_manager();
         if has_survivor || scenario.has_swarm_backup && !self.has_new_swarm {
             self.operator
                 .on(self.operator.manager(), HAS_PLANTED)
@@ -410,7 +417,12 @@ impl Trial {
         };
         let before = swarms(&self.operator);
         self.operator.history.push("scheduled:".to_owned());
+        let settings = self.operator.site.cluster;
+        if self.protects_jobs {
+            self.operator.site.cluster = "protect: true";
+        }
         self.operator.launchpad(job).await?;
+        self.operator.site.cluster = settings;
         self.has_new_swarm |= swarms(&self.operator) > before;
         settle().await;
         Ok(())
@@ -454,6 +466,22 @@ fn hints_repair_what_only_looks_like_a_lost_cluster() {
     for disaster in disasters {
         run_with(1, SmallRng::seed_from_u64(1), Kind::Mke, disaster)
             .unwrap_or_else(|why| panic!("{why}"));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn hints_restore_a_plain_swarm() {
+    for seed in 1..=12 {
+        for disaster in [Disaster::Managers(3), Disaster::AllHosts] {
+            run_with(
+                seed,
+                SmallRng::seed_from_u64(seed),
+                Kind::Debian13,
+                disaster,
+            )
+            .unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        }
     }
 }
 

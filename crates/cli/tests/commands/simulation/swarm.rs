@@ -48,6 +48,16 @@ async fn rehearses_each_command_on_debian() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn rehearses_a_restore_after_the_loss_of_all_managers() {
+    let config =
+        format!("{CONFIG}  - {{role: worker, ssh: {{address: 192.168.1.21, user: ops}}}}\n");
+
+    let printed = rehearse(&config, "", "--command restore", 0);
+
+    assert_has(&printed, "Restore the swarm: done");
+}
+
+#[tokio::test(start_paused = true)]
 async fn hosts_have_a_system_that_suits_the_source_of_the_engine() {
     let with_file = |dst: &str, data: &str| {
         format!(
@@ -118,7 +128,6 @@ async fn copies_the_engines_of_saved_facts() {
 #[tokio::test(start_paused = true)]
 async fn refuses_what_needs_mke() {
     for (input, flags) in [
-        ("", "--command restore"),
         ("", "--multi-hop"),
         ("", "--repair-msr"),
         ("", "--bundle input"),
