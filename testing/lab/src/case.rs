@@ -210,6 +210,16 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::recovery::run(test)),
     },
     Case {
+        name: "hard/swarm-single-node",
+        about: "one node is restored from a backup with an expired certificate; `backup` and `restore` are killed and repeated",
+        // The test case starts with a Debian 12 host, and replaces it.
+        hosts: &[],
+        flavour: Flavour::Debian13,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::recovery::single_node(test)),
+    },
+    Case {
         name: "hard/roll",
         about: "a command and a reboot of every host keep the majority, with one silent worker at most",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],

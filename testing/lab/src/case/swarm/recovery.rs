@@ -1,13 +1,15 @@
-//! Disasters of a plain swarm: all managers are replaced by bare hosts with a newer release, and then two are lost.
+//! Disasters of a plain swarm, and runs that are killed while they repair them.
 
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use rustix::process::Signal;
 use serde_json::json;
 
 use super::stack;
 use crate::case::interrupted::wait_for;
 use crate::case::{TestContext, converged};
+use crate::lab::launchpad::DEADLINE;
 use crate::lab::{Config, Flavour, Name};
 
 /// Creates a service on `m1` that answers with a secret, a config, and a file of its volume.
@@ -26,21 +28,41 @@ const FILL: &str = "mkdir -p /var/lib/docker/volumes/data/_data && echo volume >
 /// The first two bytes of the swarm's address pool.
 const POOL: &str = "10.200.";
 
+/// Succeeds while a swarm is forced. The brackets keep the pattern from matching its own shell.
+const FORCING: &str = "pgrep -f '[-]-force-new-cluster'";
+
+/// Gives the node an expired certificate whenever its engine is stopped, which is when a backup copies it.
+/// The swarm issues none that expires within a test, so it gets a CA whose key is known.
+const EXPIRE: &str = r"set -e
+    cd /root
+    openssl ecparam -name prime256v1 -genkey -noout -out ca.key
+    openssl req -x509 -key ca.key -subj /CN=swarm-ca -days 3650 -addext keyUsage=critical,keyCertSign,cRLSign -out ca.crt
+    docker swarm ca --rotate --quiet --ca-cert ca.crt --ca-key ca.key
+    own=/var/lib/docker/swarm/certificates/swarm-node.crt
+    cp $own valid.crt
+    openssl x509 -in valid.crt -noout -pubkey >node.pub
+    openssl x509 -in valid.crt -x509toreq -key ca.key -copy_extensions copy -out node.csr
+    openssl x509 -req -in node.csr -copy_extensions copy -force_pubkey node.pub \
+        -CA ca.crt -CAkey ca.key -set_serial 1 -days 0 -out expired.crt
+    mkdir -p /etc/systemd/system/docker.service.d
+    printf '[Service]\nExecStopPost=/bin/cp /root/expired.crt %s\nExecStartPre=/bin/cp /root/valid.crt %s\n' $own $own \
+        >/etc/systemd/system/docker.service.d/expire.conf
+    systemctl daemon-reload";
+
+/// Replaces all managers with bare hosts of a newer release, and then loses two of them.
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     test.start_hosts(&["m1", "m2", "m3", "w1"], Flavour::Debian12)
         .await?;
     test.expect(&config(test), &["apply"], 0).await?;
     test.lab.host("m1")?.sh(&format!("{FILL}\n{PLANT}")).await?;
     check(test, "before-the-backup").await?;
-    let backup = test.expect(&config(test), &["backup", "--yes"], 0).await?;
-    let backup = backup.lines().find(|line| line.starts_with('/'));
-    let backup = backup.context("`backup` has printed no path")?;
+    let backup = back_up(test).await?;
 
     lose(test, &["m1", "m2", "m3"]).await?;
     test.lab.forget_host_keys()?;
     add(test, &["m1", "m2", "m3"]).await?;
     test.lab.host("m1")?.sh(FILL).await?;
-    test.expect(&config(test), &["restore", backup, "--yes"], 0)
+    test.expect(&config(test), &["restore", &backup, "--yes"], 0)
         .await?;
     test.moment("after-restore").await?;
     check(test, "after-the-restore").await?;
@@ -48,11 +70,78 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let with_lost = config(test);
     let lost = lose(test, &["m2", "m3"]).await?;
     wait_for(test.lab.host("m1")?, "! docker node ls").await?;
-    test.expect(&with_lost, &["recover", "--lost", &lost, "--yes"], 0)
-        .await?;
+    let recover = ["recover", "--lost", &lost, "--yes"];
+    kill(test, &with_lost, &recover, FORCING).await?;
+    test.expect(&with_lost, &recover, 0).await?;
     add(test, &["m4", "m5"]).await?;
     test.expect(&config(test), &["apply"], 0).await?;
     check(test, "after-the-recovery").await
+}
+
+/// Restores a single node from a backup whose certificate has expired. Each command is killed and repeated.
+pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
+    test.start_hosts(&["m1"], Flavour::Debian12).await?;
+    test.expect(&config(test), &["apply"], 0).await?;
+    test.lab.host("m1")?.sh(&format!("{FILL}\n{PLANT}")).await?;
+    check(test, "before-the-backup").await?;
+    kill(
+        test,
+        &config(test),
+        &["backup", "--yes"],
+        "! systemctl is-active docker.socket",
+    )
+    .await?;
+    // Unlike a query, this does not start the engine through its socket.
+    wait_for(
+        test.lab.host("m1")?,
+        "systemctl is-active docker.socket && systemctl is-active docker.service",
+    )
+    .await?;
+    check(test, "after-the-killed-backup").await?;
+    test.lab.host("m1")?.sh(EXPIRE).await?;
+    let backup = back_up(test).await?;
+    test.expect(&config(test), &["backup", "verify"], 0).await?;
+
+    lose(test, &["m1"]).await?;
+    test.lab.forget_host_keys()?;
+    add(test, &["m1"]).await?;
+    test.lab.host("m1")?.sh(FILL).await?;
+    let restore = ["restore", &backup, "--yes"];
+    let has_expired = "openssl x509 -checkend 0 -in /var/lib/docker/swarm/certificates/swarm-node.crt | grep 'will expire'";
+    let is_unpacked =
+        format!("test -e /var/lib/docker/swarm/launchpad-restore.json && {has_expired}");
+    kill(test, &config(test), &restore, &is_unpacked).await?;
+    test.expect(&config(test), &restore, 0).await?;
+    check(test, "after-the-restore").await?;
+    test.expect(&config(test), &["plan"], 0).await?;
+
+    // The engine would not load a certificate that was not renewed.
+    test.lab.host("m1")?.sh("systemctl restart docker").await?;
+    wait_for(test.lab.host("m1")?, "docker node ls").await?;
+    check(test, "after-a-restart").await
+}
+
+/// Returns the path of a new backup.
+async fn back_up(test: &TestContext) -> Result<String> {
+    let printed = test.expect(&config(test), &["backup", "--yes"], 0).await?;
+    let path = printed.lines().find(|line| line.starts_with('/'));
+    Ok(path.context("`backup` has printed no path")?.to_owned())
+}
+
+/// Starts a command, and kills it as soon as `seen` succeeds on `m1`.
+async fn kill(test: &TestContext, config: &Config, words: &[&str], seen: &str) -> Result<()> {
+    let script = format!("until {{ {seen}; }} >/dev/null 2>&1; do sleep 0.1; done");
+    let watch = test
+        .lab
+        .host("m1")?
+        .exec(["sh", "-c", &script])
+        .within(DEADLINE);
+    let mut running = test.start(config, words)?;
+    running.until(async { watch.run().await.map(drop) }).await?;
+    running.signal(Signal::KILL)?;
+    running.finish(DEADLINE).await?;
+    test.say(format!("{} was killed", words[0]));
+    Ok(())
 }
 
 fn config(test: &TestContext) -> Config {
