@@ -108,6 +108,11 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Vec::new()
     }
 
+    /// Returns the ids of the warnings that `--fail-on-warning` accepts although the user has not skipped them.
+    fn accepted_warnings(_run: &Self::Run) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Derives the cluster facts from the host states. Pure. Cluster facts have no other source.
     fn summarise(run: &Self::Run, hosts: &States<Self>) -> Self::Cluster;
 

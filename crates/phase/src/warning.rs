@@ -51,9 +51,10 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Returns a failure if the plan has a warning whose check is not skipped.
-pub(crate) fn refusal(plan: &PlanReport) -> Option<Failure> {
-    let is_skipped = |id: &String| plan.skipped_checks.contains(id);
+/// Returns a failure if the plan has a warning whose check is neither skipped nor `accepted`.
+pub(crate) fn refusal(plan: &PlanReport, accepted: &[&str]) -> Option<Failure> {
+    let is_skipped =
+        |id: &String| plan.skipped_checks.contains(id) || accepted.contains(&id.as_str());
     let warnings = plan.warnings.iter();
     let open = Vec::from_iter(warnings.filter(|one| !one.id.as_ref().is_some_and(is_skipped)));
     let count = match open.len() {

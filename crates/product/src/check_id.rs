@@ -108,6 +108,7 @@ checks! {
     NodeState "node-state" Required Run "a node is not ready, not in the swarm, locked, or has an error"
     NodeAddress "node-address" Required Run "a node joined with an address that its host no longer has, or that differs from the configured one"
     NodeInactive "node-inactive" Required Run "a node is drained or paused"
+    ManagerInactive "manager-inactive" Required Run "MKE would be installed or upgraded while a manager is drained or paused"
     LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"
     PendingHooks "pending-hooks" Required Run "an unfinished run has not completed `hooks.maintenance.after` of a host"
     UnlistedNode "unlisted-node" Required Run "a node has no host in the configuration"

@@ -97,6 +97,10 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         inputs: RunInputs {
             plan_predates_risks: reviewed.as_ref().is_some_and(|saved| !saved.lists_risks),
+            newer_warnings: reviewed
+                .as_ref()
+                .map(Reviewed::newer_warnings)
+                .unwrap_or_default(),
             unlocked_backups,
             ..inputs
         },

@@ -169,7 +169,7 @@ fn guide(check: CheckId) -> &'static str {
         StorageDriver | DataRoot => "configuration.md#storage-settings",
         ClusterName => "safety.md#the-cluster-name",
         NodeRole | MkeDemotion => "change.md#change-a-role",
-        NodeInactive => "change.md#take-a-node-out-for-repairs",
+        NodeInactive | ManagerInactive => "change.md#take-a-node-out-for-repairs",
         LeftDrained => "upgrade.md#after-a-failure-or-ctrl-c",
         PendingHooks => "configuration.md#maintenance-hooks",
         UnlistedNode | ListedNode => "change.md#remove-a-node",

@@ -32,6 +32,13 @@ const MAX_FILE_SIZE: usize = 256 << 20;
 /// Maximum number of differences to list.
 const MAX_LISTED_STEPS: usize = 5;
 
+/// The warnings that were added after 0.6.0, oldest first. Append each new one: saved plans store the length of this list.
+const ADDED_WARNINGS: &[CheckId] = &[
+    CheckId::AddressPool,
+    CheckId::SwarmFlags,
+    CheckId::ManagerInactive,
+];
+
 /// A plan saved for review.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Reviewed {
@@ -49,6 +56,9 @@ pub(crate) struct Reviewed {
     /// Whether the plan has named the risks to workloads. False in files of earlier releases.
     #[serde(default)]
     pub(crate) lists_risks: bool,
+    /// How many of [`ADDED_WARNINGS`] the release that saved the plan had.
+    #[serde(default)]
+    known_warnings: usize,
     /// The command line to suggest for creating a new plan.
     #[serde(skip)]
     again: String,
@@ -97,6 +107,7 @@ impl Reviewed {
             workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
             lists_risks: true,
+            known_warnings: ADDED_WARNINGS.len(),
             plan,
             titles,
             again: String::new(),
@@ -106,6 +117,15 @@ impl Reviewed {
     /// Returns the checks that were skipped for the plan. They stay skipped when it is applied.
     pub(crate) fn skipped_checks(&self) -> &[String] {
         &self.plan.skipped_checks
+    }
+
+    /// Returns the warnings that are newer than the plan. Upgrading launchpad must not revoke its approval.
+    pub(crate) fn newer_warnings(&self) -> Vec<CheckId> {
+        ADDED_WARNINGS
+            .iter()
+            .skip(self.known_warnings)
+            .copied()
+            .collect()
     }
 
     /// Checks that a run has the worker settings of the plan, and skips no further checks.

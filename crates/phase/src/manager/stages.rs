@@ -217,7 +217,7 @@ impl<D: Domain> Manager<D> {
         // A later stage completes what the first has begun, such as a recovery.
         let is_strict = options.fail_on_warning && !outcome.is_later_stage;
         if is_strict && blocked.is_empty() && outcome.may_continue(cx) {
-            blocked.extend(refusal(&plan));
+            blocked.extend(refusal(&plan, &D::accepted_warnings(&cx.run)));
         }
         cx.emit(Event::Planned { plan: plan.clone() });
         let previous = std::mem::replace(&mut outcome.report.plan, plan.clone());

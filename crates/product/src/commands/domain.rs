@@ -53,6 +53,14 @@ impl Domain for ClusterDomain {
         all.cloned().collect()
     }
 
+    fn accepted_warnings(run: &Run) -> Vec<&'static str> {
+        run.inputs
+            .newer_warnings
+            .iter()
+            .map(|id| id.as_str())
+            .collect()
+    }
+
     fn veto(hosts: &Hosts) -> Option<Finding> {
         diagnosis::veto(hosts)
     }

@@ -22,7 +22,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let warning = |(id, node): (&String, &Node)| {
         let is_host = |(_, facts): &(HostId, &Facts)| facts.node_id() == Some(id.as_str());
         let (name, availability) = (&node.hostname, chosen_availability(node));
-        CheckId::NodeInactive.warning(
+        CheckId::ManagerInactive.warning(
             hosts.facts().find(is_host).map(|(host, _)| host),
             format!(
                 "MKE cannot be {action} on the manager `{name}` while its availability is \

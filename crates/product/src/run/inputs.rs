@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::archive::stored_backup::{Searched, StoredBackup};
+use crate::check_id::CheckId;
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -29,6 +30,8 @@ pub struct RunInputs {
     pub skipped_checks: Option<BTreeSet<String>>,
     /// Whether the run applies a saved plan of a release that did not list risks to workloads.
     pub plan_predates_risks: bool,
+    /// The warnings that did not exist when the saved plan was approved.
+    pub newer_warnings: Vec<CheckId>,
     /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
     pub is_dry_run: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
@@ -62,6 +65,7 @@ impl Default for RunInputs {
             ignored_workloads: Vec::new(),
             skipped_checks: None,
             plan_predates_risks: false,
+            newer_warnings: Vec::new(),
             is_dry_run: false,
             only: None,
             optional: BTreeSet::new(),

@@ -56,7 +56,7 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
         let subject = format!("`{flag}={value}` in `spec.mcr.swarmInstallFlags`");
         if flag == AVAILABILITY && hosts.run.has(Stack::Mke) {
             let message = format!("{subject} keeps MKE from starting on the first manager");
-            found.push(CheckId::NodeInactive.warning(None, message, "remove the flag"));
+            found.push(CheckId::ManagerInactive.warning(None, message, "remove the flag"));
         } else if config.hosts.len() > 1 {
             let message =
                 format!("{subject} applies only to the first manager; the other nodes {others}");

@@ -136,7 +136,7 @@ async fn the_plan_of_an_mke_upgrade_names_inactive_managers() {
         site.mke = "3.8.12";
         let upgrade = site.expect("plan", 3).await;
 
-        assert!(!idle.stderr.contains("[node-inactive]"), "{}", idle.stderr);
+        assert!(!idle.stderr.contains("-inactive]"), "{}", idle.stderr);
         let warning = format!("the manager `m3` while its availability is `{availability}`");
         assert_has(&upgrade.stderr, &warning);
     }
