@@ -151,7 +151,12 @@ pub(crate) fn has_mke(hosts: &Hosts) -> bool {
 /// is down, only the workers still show that the others run a stale copy.
 pub(crate) fn stale_copy(hosts: &Hosts) -> Option<Finding> {
     let nodes = &hosts.cluster.nodes;
-    let is_running = |id: &String| nodes.get(id).is_some_and(|node| !node.is_down());
+    // Right after a restore, the leader may still have the state `down` from the backup.
+    let is_running = |id: &String| {
+        nodes
+            .get(id)
+            .is_some_and(|node| node.leader || !node.is_down())
+    };
     let (id, facts) = hosts.facts().find(|(_, facts)| {
         let (swarm, node) = (&facts.swarm, facts.node_id());
         let is_worker = !swarm.is_manager && node.is_some_and(|id| nodes.contains_key(id));
