@@ -47,7 +47,8 @@ impl Use {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Missing {
     Leader,
-    /// Any answer of the engine, which hangs for a while after the swarm has lost its quorum.
+    /// Whether the swarm has a leader. An engine hangs for a while after the loss of quorum, and
+    /// reports other errors while it forces the swarm for a run that was killed.
     Answer,
     /// Node states. A new leader lists each node as unknown until its first heartbeat (up to 5 s).
     Nodes,
@@ -57,7 +58,10 @@ impl Missing {
     fn is_in(self, facts: &Facts) -> bool {
         match self {
             Self::Leader => facts.is_without_leader(),
-            Self::Answer => facts.is_hanging(),
+            Self::Answer => {
+                let has_answered = !facts.nodes.is_empty() || facts.reports_no_leader();
+                facts.is_hanging() || facts.swarm.is_manager && !has_answered
+            }
             Self::Nodes => facts
                 .nodes
                 .values()
@@ -75,7 +79,7 @@ impl Missing {
     fn what(self) -> &'static str {
         match self {
             Self::Leader => "the managers of the swarm elect a leader",
-            Self::Answer => "engines hang for a while after the swarm loses quorum",
+            Self::Answer => "it does not report whether the swarm has a leader",
             Self::Nodes => "the nodes have not reported to the new leader yet",
         }
     }
@@ -86,9 +90,10 @@ const ELECTION: (Missing, Duration) = (Missing::Leader, Duration::from_secs(30))
 
 const RUN_TIMEOUTS: &[(Missing, Duration)] = &[ELECTION];
 
-/// The engine can begin to hang during the wait for a leader, so its answer comes last.
-const RECOVERY_TIMEOUTS: &[(Missing, Duration)] =
-    &[ELECTION, (Missing::Answer, Duration::from_secs(180))];
+const ANSWER: (Missing, Duration) = (Missing::Answer, Duration::from_secs(90));
+
+/// An engine can hang before an election, and also begin to hang during the wait for one.
+const RECOVERY_TIMEOUTS: &[(Missing, Duration)] = &[ANSWER, ELECTION, ANSWER];
 
 const REPORT_TIMEOUTS: &[(Missing, Duration)] = &[
     (Missing::Leader, Duration::from_secs(15)),

@@ -6,6 +6,7 @@ use fleet::access::AccessFault;
 use fleet::fault::{Fault, Trigger};
 use fleet::scenario::Scenario;
 
+use crate::engine::turns::intercept;
 use crate::recovery::restore::Backup;
 use crate::site::{Site, assert_has, settle};
 
@@ -45,6 +46,18 @@ async fn waits_for_a_survivor_that_hangs_briefly() {
     let hang = Fault::HangEngine(Some(Duration::from_secs(100)));
     site.fleet
         .schedule_fault(site.id("m1"), Trigger::At(site.fleet.elapsed()), hang);
+
+    let plan = site.expect("recover --lost m2,m3 --dry-run", 3).await;
+
+    assert_has(&plan.stdout, "make this host the only manager");
+}
+
+#[tokio::test(start_paused = true)]
+async fn waits_for_a_survivor_that_restarts_its_manager() {
+    let site = three_managers().await;
+    lose_majority(&site).await;
+    let once = r#"rm /usr/local/bin/curl; /usr/bin/curl "$@" | sed 's/"Error":"[^"]*/"Error":"the client connection is closing/'; exit"#;
+    intercept(&site, "m1", "curl", "*/info*", once).await;
 
     let plan = site.expect("recover --lost m2,m3 --dry-run", 3).await;
 
