@@ -242,19 +242,10 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         return next;
     }
     if !remaining.unmounted.is_empty() {
-        let mut why = format!(
-            "The file systems of {} must be back first. ",
-            names(&remaining.unmounted)
-        );
-        let untouched = Vec::from_iter(remaining.untouched.drain(..).map(|id| run.name(id)));
-        if !untouched.is_empty() {
-            why += &format!(
-                "Then roll the remaining hosts, with `--only {}`. ",
-                untouched.join(",")
-            );
-        }
+        let unmounted = names(&remaining.unmounted);
+        let then = postpone_untouched(run, &mut remaining);
         next.push(NextCommand {
-            why: format!("{why}To see which nodes are still drained"),
+            why: format!("The file systems of {unmounted} must be back first. {then}To see which nodes are still drained"),
             command: run.config.command_line(Suggest::Status),
         });
     }
@@ -274,17 +265,10 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
             remaining.failed.append(&mut remaining.untouched);
         }
         Some(Hold::Down(workloads) | Hold::NeedsHost(workloads)) => {
-            let mut why = format!("These workloads must be back first: {workloads}. ");
-            let untouched = Vec::from_iter(remaining.untouched.drain(..).map(|id| run.name(id)));
-            if !untouched.is_empty() {
-                why += &format!(
-                    "Then roll the remaining hosts, with `--only {}`. ",
-                    untouched.join(",")
-                );
-            }
+            let then = postpone_untouched(run, &mut remaining);
             remaining.out_of_service.clear();
             next.push(NextCommand {
-                why: format!("{why}To check"),
+                why: format!("These workloads must be back first: {workloads}. {then}To check"),
                 command: run.config.command_line(Suggest::Status),
             });
         }
@@ -336,6 +320,22 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         }
     }
     next
+}
+
+/// Removes the untouched hosts, so that they get no command, and returns a sentence that names them.
+fn postpone_untouched(run: &Run, remaining: &mut Remaining) -> String {
+    let names: Vec<_> = remaining
+        .untouched
+        .drain(..)
+        .map(|id| run.name(id))
+        .collect();
+    if names.is_empty() {
+        return String::new();
+    }
+    format!(
+        "Then roll the remaining hosts, with `--only {}`. ",
+        names.join(",")
+    )
 }
 
 /// Returns the command that does `work` on `hosts`. If it cannot be pasted, its title says what to

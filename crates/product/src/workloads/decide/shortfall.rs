@@ -363,8 +363,12 @@ fn uncordon(case: &Case<'_>, now: &Workload) -> Option<String> {
     let is_held = now.has_claim && now.problem.as_ref()?.contains("were unschedulable");
     // launchpad lifts its own cordon, once that is safe.
     (is_held && case.presence != Presence::Away).then(|| {
-format!("see {}. If you have cordoned {node}, and the pod's volume is there, run `kubectl uncordon {node}`", inspect(now))
-})
+        format!(
+            "see {}. If you have cordoned {node}, and the pod's volume is there, \
+             run `kubectl uncordon {node}`",
+            inspect(now)
+        )
+    })
 }
 
 /// Says how to move a failing pod that has no ready sibling. Kubernetes never does that by itself.
