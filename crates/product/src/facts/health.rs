@@ -54,7 +54,7 @@ impl Facts {
     }
 
     /// Returns the sort key for restarts. Members that do not serve come first, because a majority
-    /// may depend on them, and then managers with an unfinished downtime. The raft leader comes last,
+    /// may depend on them, and then changed managers with an unfinished downtime. The raft leader comes last,
     /// so that only one election is needed.
     pub(crate) fn restart_order(&self) -> impl Ord + use<> {
         let health = match self.has_replica() {
@@ -64,10 +64,15 @@ impl Facts {
         };
         let node = self.node_id().and_then(|id| self.nodes.get(id));
         let has = |label| node.is_some_and(|node| node.labels.contains_key(label));
+        // A drain that was undone leaves a record, too, but that node has the last working replicas.
+        let record = node.and_then(|node| node.labels.get(super::LABEL_DOWNTIME));
+        let awaits_cure = record.is_some_and(|text| {
+            text.parse::<serde_json::Value>().unwrap_or_default()["is_unchanged"] != true
+        });
         (
             !self.is_unresponsive(),
             health,
-            !has(super::LABEL_DOWNTIME),
+            !awaits_cure,
             // A smoke test can fail on all hosts until this one is repaired.
             !has(super::LABEL_PENDING_HOOKS),
             self.swarm.is_leader,

@@ -1,9 +1,20 @@
 //! Tests when the managers of a plain swarm are drained.
 
+use super::breaking::CRASHES;
 use super::*;
 use crate::site::kind::Kind;
 
 const MANAGERS: &[&str] = &["m1", "m2", "m3"];
+
+async fn with_web_on_m1(rest: &str) -> Site {
+    let site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
+    let script = format!(
+        "set -e; others() {{ for node in m2 m3; do docker node update --availability $1 $node; done; }}
+         others pause; docker service create --quiet --name web --replicas 2 {rest}; others active"
+    );
+    site.on("m1", &script).await;
+    site
+}
 
 /// Returns the hosts that the plan of a command drains, in order.
 async fn drained(site: &Site, line: &str) -> Vec<String> {
@@ -53,16 +64,25 @@ async fn the_only_active_node_is_not_drained() {
 
 #[tokio::test(start_paused = true)]
 async fn two_replicas_on_one_manager_never_stop_together() {
-    let site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
-    let others = |state| {
-        format!("for node in m2 m3; do docker node update --availability {state} $node; done")
-    };
-    site.on("m1", &others("pause")).await;
-    create(&site, "web", "--replicas 2 --label fleet.serves").await;
-    site.on("m1", &others("active")).await;
+    let site = with_web_on_m1("--label fleet.serves nginx").await;
 
     let ran = site.expect("roll --yes --reboot", 0).await;
 
     assert_snapshot!(ran.transcript());
+    assert_eq!(outages(&site), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn the_repair_of_a_bad_patch_ends_with_the_manager_that_was_spared() {
+    let site = with_web_on_m1(&format!("--mount type=bind,src=/etc,dst=/host {CRASHES}")).await;
+    site.expect("roll --yes --reboot --sudo -- touch /etc/broken", 1)
+        .await;
+    site.make_leader("m3");
+    settle().await;
+
+    site.expect("roll --yes --reboot --sudo -- rm -f /etc/broken", 0)
+        .await;
+
     assert_eq!(outages(&site), [""; 0]);
 }
