@@ -8,10 +8,11 @@ use crate::run::Hosts;
 use crate::run::lock::holder;
 
 /// The warnings that a healthy rollout causes.
-const EXPECTED: [CheckId; 5] = [
+const EXPECTED: [CheckId; 6] = [
     CheckId::NodeInactive,
     CheckId::PendingHooks,
     CheckId::UnfinishedDowntime,
+    CheckId::MissingMount,
     CheckId::MissingReplicas,
     CheckId::WorkloadUnproven,
 ];

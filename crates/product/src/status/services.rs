@@ -8,11 +8,13 @@ use super::problem::Problems;
 use crate::check_id::CheckId;
 use crate::workloads::shortages::Unfinished;
 use crate::workloads::text::list;
+use crate::workloads::wait::mounts::LABEL_MOUNTS;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
     `docker service update --force NAME` replaces tasks that the swarm has given up on";
 
 pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
+    missing_mounts(survey, problems);
     let found = match &survey.services {
         None => return,
         Some(Ok(found)) => found,
@@ -57,5 +59,24 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
             list(found.lacking.iter(), ", ")
         );
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+    }
+}
+
+/// Warns of the nodes whose file systems no run has seen since their reboot. Their replicas look healthy.
+fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
+    for node in survey.hosts.cluster.nodes.values() {
+        if let Some(points) = node.labels.get(LABEL_MOUNTS) {
+            let message = format!(
+                "file systems that workloads bind-mount may be missing since the reboot: {points}"
+            );
+            let apply = survey.hosts.run.config.command_line(Suggest::Apply);
+            let hint = format!(
+                "mount them, restart the containers that have started without them, and run `{apply}`"
+            );
+            problems.add(
+                Some(&node.hostname),
+                CheckId::MissingMount.warning(None, message, hint),
+            );
+        }
     }
 }

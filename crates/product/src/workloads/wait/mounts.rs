@@ -23,7 +23,7 @@ use crate::workloads::read::observer::lock;
 use crate::workloads::text::list;
 
 /// Label of a node with the mount points that have not been seen since its reboot, as a JSON array.
-const LABEL_MOUNTS: &str = "com.mirantis.launchpad.mounts";
+pub(crate) const LABEL_MOUNTS: &str = "com.mirantis.launchpad.mounts";
 
 #[derive(Default)]
 struct Mounts {
