@@ -6,6 +6,7 @@ use super::control_plane::{Client, ControlPlane};
 use super::scenarios::{Scenario, Trouble};
 use super::{cause_trouble, populate};
 use crate::site::{Site, assert_has, settle};
+use crate::swarm::networks::as_saved_by_0_6;
 
 const ROLL: &str = "roll --yes --reboot --drain-timeout 1m --only";
 
@@ -31,7 +32,21 @@ async fn real_pods_that_cannot_return_are_named() {
     }
 }
 
-async fn build(real: Option<&Client>) {
+#[tokio::test(start_paused = true)]
+async fn a_one_time_pod_does_not_refuse_the_plan_of_an_earlier_release() {
+    let mut site = with_build(None).await;
+    site.hosts.insert("w4", "mcrConfig: {debug: true}");
+    let line = "apply --plan plan.json --fail-on-warning --skip-check LP-C0084";
+    let plan = site.expect("plan --out plan.json", 3).await;
+    let current = site.expect_after(plan, line, 1).await;
+    as_saved_by_0_6(&current);
+
+    let ran = site.expect_after(current, line, 0).await;
+
+    assert_has(&ran.stderr, "may never run again: ci/build");
+}
+
+async fn with_build(real: Option<&Client>) -> Site {
     let site = Site::installed(&["m1", "w4", "w5"], &[]).await;
     let build = Workload {
         never_restarts: true,
@@ -40,6 +55,11 @@ async fn build(real: Option<&Client>) {
     let workloads = vec![build, Workload::new(Kind::Nothing, "shell")];
     populate(&site, &Scenario::new("ci", workloads), "w4", real);
     settle().await;
+    site
+}
+
+async fn build(real: Option<&Client>) {
+    let site = with_build(real).await;
 
     let other = site.expect(&format!("{ROLL} w5 --dry-run"), 3).await;
     let own = site.expect(&format!("{ROLL} w4"), 0).await;

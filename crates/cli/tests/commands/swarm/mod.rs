@@ -2,6 +2,6 @@
 
 mod addresses;
 mod labels;
-mod networks;
+pub(crate) mod networks;
 mod pruned_hosts;
 mod roles;

@@ -42,6 +42,11 @@ macro_rules! causes {
 }
 
 impl Cause {
+    /// Returns whether it was added to an existing warning after 0.6.0.
+    pub(super) fn is_recent(self) -> bool {
+        matches!(self, Self::StrandedVolume | Self::UnownedPod)
+    }
+
     /// Returns the variant for a workload with a volume. A second replica or another node would start a
     /// second server on the same data, or one without the data, so these have no remedy.
     pub(super) fn with_data(self) -> Self {
