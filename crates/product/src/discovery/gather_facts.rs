@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::discovery::watched_paths::gather_with_files;
 use crate::discovery::{emit_fact, emit_products, emit_versions, gather, run_script};
-use crate::facts::{Cause, Facts, NodeState};
+use crate::facts::{Cause, Facts, NodeState, SwarmState};
 use crate::run::failure::log_unknown;
 use crate::run::lost::is_named;
 use crate::run::{ClusterDomain, Run};
@@ -58,10 +58,7 @@ impl Missing {
     fn is_in(self, facts: &Facts) -> bool {
         match self {
             Self::Leader => facts.is_without_leader(),
-            Self::Answer => {
-                let has_answered = !facts.nodes.is_empty() || facts.reports_no_leader();
-                facts.is_hanging() || facts.swarm.is_manager && !has_answered
-            }
+            Self::Answer => facts.is_hanging() || is_undecided(facts),
             Self::Nodes => facts
                 .nodes
                 .values()
@@ -83,6 +80,22 @@ impl Missing {
             Self::Nodes => "the nodes have not reported to the new leader yet",
         }
     }
+}
+
+/// Returns whether a node reports neither the nodes nor the lack of a leader. While the swarm is forced, it
+/// does not even report that it is a manager.
+fn is_undecided(facts: &Facts) -> bool {
+    let swarm = &facts.swarm;
+    let is_node = matches!(
+        swarm.state,
+        SwarmState::Pending | SwarmState::Active | SwarmState::Error
+    );
+    let is_worker = !swarm.is_manager
+        && !swarm.managers.is_empty()
+        && facts
+            .node_id()
+            .is_some_and(|own| !swarm.managers.contains_key(own));
+    is_node && !is_worker && facts.nodes.is_empty() && !facts.reports_no_leader()
 }
 
 /// An election takes 10 to 20 s.

@@ -56,7 +56,7 @@ async fn waits_for_a_survivor_that_hangs_briefly() {
 async fn waits_for_a_survivor_that_restarts_its_manager() {
     let site = three_managers().await;
     lose_majority(&site).await;
-    let once = r#"rm /usr/local/bin/curl; /usr/bin/curl "$@" | sed 's/"Error":"[^"]*/"Error":"the client connection is closing/'; exit"#;
+    let once = r#"rm /usr/local/bin/curl; /usr/bin/curl "$@" | sed 's/"Error":"[^"]*/"Error":"the client connection is closing/; s/"ControlAvailable":true/"ControlAvailable":false/'; exit"#;
     intercept(&site, "m1", "curl", "*/info*", once).await;
 
     let plan = site.expect("recover --lost m2,m3 --dry-run", 3).await;
