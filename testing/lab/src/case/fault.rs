@@ -647,6 +647,36 @@ END
         sign: "after-the-restore, the answer of the service",
         plant: |lab| Box::pin(on(lab, "m1", "rm /var/lib/docker/volumes/data/_data/file")),
     },
+    Fault {
+        name: "backup-loses-data",
+        case: "hard/swarm-single-node",
+        moment: "after-backup",
+        about: "a killed backup deletes the data of a volume",
+        sign: "after-the-killed-backup, the answer of the service",
+        plant: |lab| Box::pin(on(lab, "m1", "rm /var/lib/docker/volumes/data/_data/file")),
+    },
+    Fault {
+        name: "unmounted-node-returns",
+        case: "hard/swarm-mounts",
+        moment: "run-failed",
+        about: "a node returns to service without its file systems",
+        sign: "the availability of w1",
+        plant: |lab| Box::pin(on(lab, "m1", "docker node update --availability active w1")),
+    },
+    Fault {
+        name: "rule-spreads",
+        case: "hard/swarm-smoke-test",
+        moment: "run-failed",
+        about: "the firewall rule reaches a second host",
+        sign: "the number of hosts with the rule",
+        plant: |lab| {
+            Box::pin(on(
+                lab,
+                "m1",
+                "iptables -I INPUT -p udp --dport 4789 -j DROP",
+            ))
+        },
+    },
 ];
 
 async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {

@@ -33,6 +33,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         )
         .await?;
         test.check_contains(&stopped, "`/mnt/logs`, `/mnt/shared files` are not mounted");
+        test.moment("run-failed").await?;
         let availability = manager
             .sh("docker node inspect --format '{{.Spec.Availability}}' w1")
             .await?;

@@ -97,6 +97,7 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
         "systemctl is-active docker.socket && systemctl is-active docker.service",
     )
     .await?;
+    test.moment("after-backup").await?;
     check(test, "after-the-killed-backup").await?;
     test.lab.host("m1")?.sh(EXPIRE).await?;
     let backup = back_up(test).await?;

@@ -24,6 +24,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
     let stopped = roll(test, &config, &format!("--sudo -- iptables -I {RULE}"), 1).await?;
     test.check_contains(&stopped, "`hooks.maintenance.after`: hook 1 failed");
+    test.moment("run-failed").await?;
     let cut_off = hosts_with_rule(test).await?;
     test.check_equal("the number of hosts with the rule", cut_off.len(), 1);
     let first = cut_off.first().context("no host has the rule")?;
