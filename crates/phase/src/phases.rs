@@ -2,7 +2,8 @@
 //!
 //! A phase that predicts facts must declare them, so that they can be read again. That refresh
 //! replaces all facts except the probed ones. Notes record what no observation can show, such as
-//! pulled images. The values that a plan shows below a step (`Phase::edits`) are masked, and never stored.
+//! pulled images. The values that a plan shows below a step (`Phase::edits`) are masked. The record of a
+//! run keeps the new ones, unless the phase opts out.
 
 use std::fmt;
 

@@ -1,7 +1,8 @@
 //! The phases that install, upgrade and remove engines, swarms, MKE and MSR.
 //!
-//! The `phase` crate runs the phases, and `rig` connects to the hosts. Nothing here prints, or
-//! knows whether a host is simulated.
+//! The `phase` crate runs the phases, and `rig` connects to the hosts. Nothing here prints. Phases
+//! send the same commands to simulated hosts as to real ones. `Config::is_simulated` only keeps their
+//! backups apart, and exempts their loopback addresses from the certificate check.
 //!
 //! Each folder is one subject, with its checks, caches and phases. A phase is a file named after
 //! its id. A module imports only modules that are listed above it; a test enforces this.
