@@ -37,7 +37,7 @@ pub(crate) struct ApplyArguments {
     /// Show the plan without applying it; exit with 3 if changes are pending
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Apply a plan saved by `plan --out`; fail if the cluster has changed since
+    /// Apply a plan saved by `plan --out`; fail if other steps would run
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     pub(crate) plan: Option<PathBuf>,
     #[command(flatten)]
