@@ -30,8 +30,8 @@ pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::{Change, takes_tasks};
 use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
-use crate::workloads::wait::canary;
 use crate::workloads::wait::moves::{self, Pace};
+use crate::workloads::wait::{canary, mounts};
 
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
@@ -174,13 +174,15 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Fails if the managers reject the update or do not respond, or if the wait times out.
+    /// Fails if the managers reject the update or do not respond, or if the wait times out. The node
+    /// also stays drained if a reboot has lost a file system that workloads bind-mount.
     pub(crate) async fn return_to_service(
         &self,
         cx: &Context<ClusterDomain>,
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
+        mounts::confirm_node(cx, hosts, &self.id).await?;
         let returned = async {
             let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
             if let Some(kubernetes) = &kubernetes {

@@ -14,7 +14,7 @@ use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::predict_return;
-use crate::workloads::wait::{mounts, start_containers};
+use crate::workloads::wait::start_containers;
 
 pub struct ReturnNodes;
 
@@ -103,11 +103,9 @@ impl Phase<ClusterDomain> for ReturnNodes {
     ) -> Result<(), Failure> {
         for (id, hostname) in &step.change.nodes {
             let node = drain::Node::listed(step.host, id, hostname, hosts);
-            let own = hosts.facts().find(|(_, facts)| facts.node_id() == Some(id));
-            let own = own.map(|(host, _)| host);
-            mounts::confirm_node(cx, own, hosts, id).await?;
             node.return_to_service(cx, step.host, hosts).await?;
-            if let Some(host) = own {
+            let own = hosts.facts().find(|(_, facts)| facts.node_id() == Some(id));
+            if let Some((host, _)) = own {
                 start_containers::start_all(cx, host).await;
                 msr::gate_after_restart(cx, host, hosts).await?;
             }

@@ -26,7 +26,7 @@ use crate::mke::readiness;
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::chosen_availability;
-use crate::workloads::wait::{mounts, start_containers};
+use crate::workloads::wait::start_containers;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
 const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
@@ -137,7 +137,6 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
                 U::wait(cx, host, change, hosts).await
             }
             NodeStep::Return => {
-                mounts::confirm(cx, host, hosts).await?;
                 let node = Node::of(host, hosts)?;
                 node.return_to_service(cx, host, hosts).await?;
                 // If only pods moved, the agent of MKE kept running, and `U::wait` has covered the node.

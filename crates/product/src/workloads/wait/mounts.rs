@@ -95,7 +95,7 @@ pub(crate) async fn confirm(
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     match hosts[host].facts.node_id() {
-        Some(node) => confirm_node(cx, Some(host), hosts, node).await,
+        Some(node) => confirm_node(cx, hosts, node).await,
         None => Ok(()),
     }
 }
@@ -103,7 +103,6 @@ pub(crate) async fn confirm(
 /// Like [`confirm`], for a node whose host the run may not have reached.
 pub(crate) async fn confirm_node(
     cx: &Context<ClusterDomain>,
-    host: Option<HostId>,
     hosts: &Hosts,
     node: &str,
 ) -> Result<(), Failure> {
@@ -111,7 +110,10 @@ pub(crate) async fn confirm_node(
     if points.is_empty() {
         return Ok(());
     }
-    let Some(host) = host else {
+    let own = hosts
+        .facts()
+        .find(|(_, facts)| facts.node_id() == Some(node));
+    let Some((host, _)) = own else {
         let failure = Failure::new(format!(
             "cannot check the file systems of {} after its reboot, because its host was not read",
             hostname(hosts, node)
@@ -130,7 +132,7 @@ pub(crate) async fn finish(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result
     }
     for (node, host) in left_by_earlier_runs(cx, hosts) {
         if cx.run.may_change(host) {
-            confirm_node(cx, Some(host), hosts, &node).await?;
+            confirm_node(cx, hosts, &node).await?;
         }
     }
     Ok(())
