@@ -35,6 +35,8 @@ pub(crate) struct Workload {
     pub(crate) is_starting: bool,
     /// Whether its replicas keep exiting with 0, and are started again.
     pub(crate) is_periodic: bool,
+    /// Whether it is a container that has exited, and that its engine has started again.
+    pub(crate) has_restarted: bool,
     pub(crate) has_health_check: bool,
     /// Whether its pods have a persistent volume.
     pub(crate) has_claim: bool,

@@ -551,6 +551,22 @@ fn a_container_that_fails_just_after_ctrl_c_stops_the_next_run() {
 
 #[test]
 #[ignore = "slow"]
+fn a_container_that_has_crashed_unseen_since_the_reboot_stops_the_run() {
+    let trial = Trial {
+        workload: Fragile {
+            shape: Shape::Container,
+            failure: Failure::LateCrash,
+        },
+        rollout: REBOOT,
+        actions: Vec::new(),
+        ..Trial::example()
+    };
+
+    assert_eq!(trial.run(), Ok(()));
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_cure_follows_a_pod_to_a_host_with_another_name_in_kubernetes() {
     for rollout in [DRAIN, COMMAND] {
         let trial = Trial {

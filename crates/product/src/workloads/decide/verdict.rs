@@ -13,6 +13,9 @@ use crate::workloads::model::{Kind, NodeRef, Presence, Slot, Workload};
 /// to create one. The swarm's own updates monitor a task for as long.
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(5);
 
+/// How long a container must run after its engine has had to restart it.
+const RESTART_PROBATION: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// Closed: the operator accepts its outage.
@@ -162,7 +165,9 @@ impl Case<'_> {
     }
 
     fn is_stable(&self, now: &Workload, slot: &Slot) -> bool {
-        let has_lasted = slot.uptime >= SETTLE_TIME && !self.is_distrusted(now, slot);
+        let has_lasted = slot.uptime >= SETTLE_TIME
+            && slot.age.is_none_or(|age| age >= self.restart_probation())
+            && !self.is_distrusted(now, slot);
         slot.ready.is_some() && (has_lasted || self.baseline.has_finished(slot, self.stopped))
     }
 
@@ -186,6 +191,16 @@ impl Case<'_> {
         self.entry
             .probation()
             .max(self.pending_proof.unwrap_or_default())
+            .max(self.restart_probation())
+    }
+
+    /// A container starts with its host, so it can crash before the run looks at it. The engine keeps no history
+    /// of that, only a count. If it crashes again during this time, the run sees an ordinary failure.
+    fn restart_probation(&self) -> Duration {
+        match self.seen {
+            Ok(Some(now)) if now.has_restarted && !self.baseline.may_finish => RESTART_PROBATION,
+            _ => Duration::ZERO,
+        }
     }
 
     /// Returns whether a ready replica has yet to outlive those that have failed.

@@ -271,6 +271,7 @@ impl Container {
             slots: [(self.id.clone(), slot)].into(),
             // The engine does not keep the exit status, so it may end regularly on purpose.
             is_periodic: self.restarts > 0 && self.age().is_some(),
+            has_restarted: self.restarts > 0,
             has_health_check: self.has_health_check(),
             is_starting: self.status.ends_with("(health: starting)"),
             problem: (!is_ready).then(|| self.status.clone()),
