@@ -175,3 +175,12 @@ async fn reset_dissolves_the_swarm_and_keeps_everything_else() {
     site.expect("reset --dry-run", 0).await;
     site.expect("apply", 0).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_periodic_job_that_is_alone_on_its_node_does_not_stop_a_rollout() {
+    let site = installed(&["m1", "w1", "w2"], &[]).await;
+    let create = "docker service create --detach --name tidy --constraint node.role==worker busybox sleep 25";
+    site.on("m1", &format!("{create}; sleep 190")).await;
+
+    site.expect("roll --yes --reboot --only worker", 0).await;
+}

@@ -6,6 +6,7 @@ use phase::{Context, Failure, HostId};
 use rig::Command;
 
 use super::history::{CRASHES, parse_age};
+use crate::facts::Engine;
 use crate::run::ClusterDomain;
 use crate::run::failure::explain;
 use crate::tool::names::POD_PREFIX;
@@ -77,8 +78,13 @@ pub(crate) async fn workloads(
     Ok(workloads)
 }
 
-/// Adds to a service what only the containers of a node show.
-pub(crate) fn refine(service: &mut Workload, node_ref: &NodeRef, listed: &[Container]) {
+/// Adds to a service what only the containers and the engine of a node show.
+pub(crate) fn refine(
+    service: &mut Workload,
+    node_ref: &NodeRef,
+    listed: &[Container],
+    engine: &Engine,
+) {
     let tasks = service.replicas_on(node_ref);
     let is_own = |one: &&Container| tasks.iter().any(|task| task == one.replica());
     // The health check can be a part of the image.
@@ -92,8 +98,13 @@ pub(crate) fn refine(service: &mut Workload, node_ref: &NodeRef, listed: &[Conta
         let Pattern::Completes(ago) = slot.pattern else {
             return false;
         };
+        // A job can be the only container of its node. From one minute on, `ago` is rounded down to minutes.
+        let latest = ago + REPORT_DELAY + Duration::from_mins(1);
         let mut running = listed.iter().filter(|one| one.runs());
-        running.all(|one| one.age().is_some_and(|age| age <= ago + REPORT_DELAY))
+        engine
+            .age_seconds
+            .is_none_or(|age| age <= latest.as_secs_f64())
+            && running.all(|one| one.age().is_some_and(|age| age <= ago + REPORT_DELAY))
     };
     if !listed.is_empty() && service.slots_on(node_ref).any(was_restart) {
         service.is_periodic = false;

@@ -285,6 +285,7 @@ impl AdmissionRequest {
                     workloads.entry(key.clone()).or_insert(one.clone()),
                     &node_ref,
                     &listed,
+                    &hosts[self.host].facts.engine,
                 );
             }
         }
