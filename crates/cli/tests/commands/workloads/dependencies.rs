@@ -186,3 +186,19 @@ async fn with_drains_two_workers_finish_wherever_the_database_is() {
         assert_eq!(outages(&site), ["db"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_exits_with_its_database_does_not_stop_the_drain_after_its_canary() {
+    let site = with_stack(TWO, Stack::pinned("w2", &["w1"])).await;
+    let create = "docker node update --availability pause w1
+        docker service create --quiet --name shop --replicas 2 --constraint node.role==worker \
+            --mount type=bind,src=/etc,dst=/host busybox sh -c 'until test -e /host/db-down; do sleep 2; done; exit 1'
+        docker node update --availability active w1";
+    site.on("m1", create).await;
+    let before = boot_ids(&site);
+
+    site.expect("roll --yes --reboot --only w2", 0).await;
+
+    assert_eq!(rebooted(&site, &before), ["w2"]);
+    super::returning::assert_replicas(&site, "shop", "2/2").await;
+}

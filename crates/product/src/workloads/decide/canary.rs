@@ -153,6 +153,7 @@ impl Canaries {
         let elapsed = time - *self.start.get_or_insert(time);
         let mut pending = Vec::new();
         let mut failed = Vec::new();
+        let mut working = Vec::new();
         let mut without_room = Vec::new();
         for id in self.entries() {
             if ledger.waived.contains_key(&id.1) {
@@ -174,7 +175,7 @@ impl Canaries {
                 Some(Err(_)) => State::Fails,
             };
             match state {
-                State::Works => {}
+                State::Works => working.push(id.1),
                 State::HasNoRoom => without_room.push(id),
                 State::Pending => pending.extend(self.describe(ledger, &id, evidence, time)),
                 State::Fails => failed.extend(explain(ledger, &id, evidence, time)),
@@ -186,8 +187,9 @@ impl Canaries {
         if !pending.is_empty() {
             return Progress::Waiting(pending);
         }
-        for (node, key) in without_room {
-            if let Some(node_entry) = ledger.nodes.get_mut(&node) {
+        if let Some(node_entry) = ledger.nodes.get_mut(self.down.id()) {
+            node_entry.tested.extend(working);
+            for (_, key) in without_room {
                 node_entry
                     .record
                     .workloads
@@ -293,7 +295,7 @@ impl Canaries {
             let host = ledger.names.translate(now, &slot.node);
             let seconds = ledger.canary_time(now, slot).as_secs();
             finding.shortfall.text =
-                format!("{now} has not stayed ready on {host} for {seconds} s");
+                format!("{now} is ready on {host}, and must stay so for {seconds} s");
         }
         findings
     }

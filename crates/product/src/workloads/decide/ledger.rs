@@ -62,6 +62,8 @@ pub(super) struct NodeEntry {
     pub(super) proven: BTreeMap<WorkloadKey, (Entry, String)>,
     /// Set until the canaries have passed: the new entries of the other workloads, which still run.
     pub(super) undrained: Option<BTreeSet<WorkloadKey>>,
+    /// The services whose canaries have worked on another node, in its latest downtime.
+    pub(super) tested: BTreeSet<WorkloadKey>,
     /// The latest verdict on each open entry.
     pub(super) findings: BTreeMap<WorkloadKey, Finding>,
     /// The entries that have closed recently, each with that time. A relapse reopens them.

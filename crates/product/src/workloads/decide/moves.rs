@@ -95,8 +95,10 @@ impl Moves {
                     let is_first_doubt = downtimes(&ledger.doubts(now))
                         .iter()
                         .all(|one| *one == self.down.id());
-                    is_first_doubt
-                        && ledger.has_safe_place(&self.down, now, &|node| evidence.presence(node))
+                    // The node of a canary is a safe place, although the canary may have exited with its database.
+                    let has_place = ledger.nodes[&id.0].tested.contains(&id.1)
+                        || ledger.has_safe_place(&self.down, now, &|node| evidence.presence(node));
+                    is_first_doubt && has_place
                 })
         };
         if late.keys().all(may_stay_down) {

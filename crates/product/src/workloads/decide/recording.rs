@@ -281,6 +281,7 @@ impl NodeEntry {
             .workloads
             .values()
             .flat_map(|one| one.slots_on(&down.node_ref));
+        self.tested.clear();
         self.old_attempts = Some(slots.filter_map(|slot| slot.attempt.clone()).collect());
         // Inconclusive failures before a change say nothing about it.
         for (entry, _) in self.closed.values_mut() {
