@@ -65,7 +65,10 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
 /// Warns of the nodes whose file systems no run has seen since their reboot. Their replicas look healthy.
 fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
     for node in survey.hosts.cluster.nodes.values() {
-        if let Some(points) = node.labels.get(LABEL_MOUNTS) {
+        if let Some(label) = node.labels.get(LABEL_MOUNTS) {
+            let points =
+                serde_json::from_str::<Vec<String>>(label).unwrap_or_else(|_| vec![label.clone()]);
+            let points = list(points.iter().map(|point| format!("`{point}`")), ", ");
             let message = format!(
                 "file systems that workloads bind-mount may be missing since the reboot: {points}"
             );
