@@ -52,15 +52,21 @@ pub(crate) fn move_in(world: &mut World, home: &Path, current_dir: impl Into<Pat
 /// Runs launchpad with these arguments, and returns its exit status. Fails with one line for each
 /// invariant that the run has broken.
 pub(crate) async fn run_judged(fleet: &Fleet, world: World, words: &[&str]) -> Result<u8, String> {
-    run_with_judge(Judge::new(fleet), world, words).await
+    run_with_judge(Judge::new(fleet), None, world, words).await
 }
 
-/// Like [`run_judged`], with a judge that may have seen earlier runs.
-async fn run_with_judge(judge: Judge, mut world: World, words: &[&str]) -> Result<u8, String> {
+/// Like [`run_judged`], with a judge that may have seen earlier runs. Violations that match `limit` are expected.
+async fn run_with_judge(
+    judge: Judge,
+    limit: Option<&regex::Regex>,
+    mut world: World,
+    words: &[&str],
+) -> Result<u8, String> {
     let observer = judge.clone();
     world.observer = Some(Box::new(move |run| observer.observe(run)));
     let status = run_unjudged(world, words).await;
-    let violations = judge.verdict().await;
+    let mut violations = judge.verdict().await;
+    violations.retain(|one| limit.is_none_or(|limit| !limit.is_match(&one.what)));
     let line = |violation| format!("broken invariant: {violation}\n");
     match violations.is_empty() {
         true => Ok(status),

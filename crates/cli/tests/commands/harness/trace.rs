@@ -138,6 +138,7 @@ pub(crate) async fn run_amended(
     execute(
         fleet,
         Judge::new(fleet),
+        None,
         config,
         words,
         signals,
@@ -151,6 +152,8 @@ pub(crate) struct Series {
     fleet: Fleet,
     judge: Judge,
     config: String,
+    /// Matches the violations that a documented limit explains.
+    pub(crate) limit: Option<regex::Regex>,
 }
 
 impl Series {
@@ -159,6 +162,7 @@ impl Series {
             fleet: fleet.clone(),
             judge: Judge::of_series(fleet),
             config,
+            limit: None,
         }
     }
 
@@ -166,6 +170,7 @@ impl Series {
         execute(
             &self.fleet,
             self.judge.clone(),
+            self.limit.as_ref(),
             self.config.clone(),
             words,
             signals,
@@ -200,6 +205,7 @@ impl Series {
 pub(crate) async fn execute(
     fleet: &Fleet,
     judge: Judge,
+    limit: Option<&regex::Regex>,
     config: String,
     words: &[&str],
     signals: Signals,
@@ -212,8 +218,8 @@ pub(crate) async fn execute(
     world.amend_phases = amend_phases;
     world.listeners.push(Arc::new(event_log.clone()));
     let line = [&[words[0], "-c", "-"], &words[1..]].concat();
-    let limit = Duration::from_secs(6 * 3600);
-    let status = tokio::time::timeout(limit, run_with_judge(judge, world, &line)).await;
+    let timeout = Duration::from_secs(6 * 3600);
+    let status = tokio::time::timeout(timeout, run_with_judge(judge, limit, world, &line)).await;
     let printed = printed.text();
     let Ok(status) = status else {
         return Err(format!(

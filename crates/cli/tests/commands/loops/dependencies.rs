@@ -15,6 +15,7 @@ use std::time::Duration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
+use regex::Regex;
 
 use self::history::History;
 use crate::harness::trace::{Series, Trace, block_on_simulated};
@@ -154,7 +155,8 @@ impl Trial {
         let site = Site::installed_as(self.kind, self.hosts, &[], &[]).await;
         self.stack.deploy(&site).await;
         let history = History::follow(site.clone(), self.stack.clone());
-        let series = Series::new(&site.fleet, self.config(&site));
+        let mut series = Series::new(&site.fleet, self.config(&site));
+        series.limit = Some(self.expected_violations());
         let selections = if self.is_split {
             workers(&site)
         } else {
@@ -197,6 +199,17 @@ impl Trial {
             self.judge_breaking(&site, &history, &printed)
         };
         outcome.map_err(|why| format!("{why}\n{printed}"))
+    }
+
+    /// Returns what the general judge reports wrongly, because it does not know how this fixture behaves.
+    fn expected_violations(&self) -> Regex {
+        // The job can be idle while the plan is made, which then has no outage to announce.
+        let mut pattern = "^a drain left `tidy`".to_owned();
+        if !self.is_harmless && self.stack.crashes_late {
+            // A replica that crashes late can pass for a working one.
+            pattern += r"|^a drain left `(api|default/api-api)`|^the run has succeeded, but `(api|default/api-api)` has \d";
+        }
+        Regex::new(&pattern).unwrap()
     }
 
     fn config(&self, site: &Site) -> String {
@@ -346,9 +359,11 @@ impl Trial {
                 && history.broken.len() < self.workers
                 && printed.contains("to move the pod back");
         // No run can see these coming, but it must not continue once it has seen failures.
+        let changes_all_at_once = !self.is_split && self.workers <= self.concurrency;
         let is_unforeseeable = self.stack.crashes_late
             || self.workers == 1
-            || self.rollout == Rollout::Restart && self.stack.api.len() == 1;
+            || self.stack.api.len() == 1
+                && (self.rollout == Rollout::Restart || changes_all_at_once);
         if !(is_left || is_unforeseeable && further.is_empty()) {
             return Err("no replica of `api` is left".to_owned());
         }

@@ -324,6 +324,7 @@ impl<'a> Scene<'a> {
         let ran = trace::execute(
             &self.fleet,
             judge,
+            None,
             document.to_string(),
             words,
             signals,
