@@ -90,6 +90,34 @@ need_tests() {
         pgrep:procps gpg:gnupg git:git curl:curl
 }
 
+# Checks that this machine can run the lab, and installs its tools.
+need_lab() {
+    if [ "$(uname -sm)" != "Linux x86_64" ]; then
+        say "the lab needs Linux on x86_64, because its hosts are containers with amd64 packages"
+        exit 1
+    fi
+    if [ "$(id -u)" != 0 ]; then
+        say "the lab needs root. Put this before the same command: sudo --preserve-env env \"PATH=\$PATH\""
+        exit 1
+    fi
+    if [ -z "${LAUNCHPAD_LAB_MIRROR:-}" ] && ! grep -qx ID=debian /etc/os-release; then
+        say "this machine does not run Debian, so set LAUNCHPAD_LAB_MIRROR to a Debian archive (a URL ending in /debian)"
+        exit 1
+    fi
+    if ! unshare --mount --net true; then
+        say "the lab cannot create namespaces here. Run it in a virtual machine or a privileged container"
+        exit 1
+    fi
+    missing=
+    for tool in apt-ftparchive:apt-utils debootstrap:debootstrap docker:docker.io dockerd:docker.io dpkg-deb:dpkg gpg:gnupg \
+        ip:iproute2 iptables:iptables ssh:openssh-client tar:tar zstd:zstd; do
+        command -v "${tool%:*}" >/dev/null || missing="$missing ${tool#*:}"
+    done
+    [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing="$missing debian-archive-keyring"
+    # shellcheck disable=SC2086
+    [ -z "$missing" ] || install_packages $missing
+}
+
 # Installs a command of cargo that is missing.
 need_cargo() {
     cargo "$1" --version >/dev/null 2>&1 && return 0

@@ -820,9 +820,10 @@ pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
     Ok(found)
 }
 
-/// Returns the systems that `cases` need. Hard ones may add hosts with rpm.
+/// Returns the systems that `cases` need. Each may use the stand-ins, and hard ones may add hosts with rpm.
 pub(crate) fn systems(cases: &[&Case]) -> Systems {
     let mut systems = Flavour::systems(cases.iter().map(|case| case.flavour));
+    systems.has_stand_ins = true;
     systems.has_rpm |= cases.iter().any(|case| case.is_hard());
     systems
 }

@@ -13,7 +13,7 @@ use crate::case::{self, Outcome};
 use crate::client;
 use crate::command::Cmd;
 use crate::lab::{self, Flavour, Lab, Name, PREFIX};
-use crate::machine::{engine, tools};
+use crate::machine::engine;
 use crate::paths::Paths;
 use crate::progress::Progress;
 use crate::recipe::{self, Systems};
@@ -215,7 +215,6 @@ fn lock() -> Result<File> {
 }
 
 async fn images(paths: &Paths, systems: &Systems, progress: Progress) -> Result<recipe::Images> {
-    tools::ensure(progress).await?;
     engine::ensure(paths, progress).await?;
     recipe::ensure(paths, systems, progress).await
 }

@@ -62,8 +62,8 @@ impl Flavour {
         let mut systems = Systems::default();
         for flavour in flavours {
             match flavour {
-                Self::Bare | Self::Engine => {}
-                Self::Rocky | Self::Sles => systems.has_rpm = true,
+                Self::Bare | Self::Engine => systems.has_stand_ins = true,
+                Self::Rocky | Self::Sles => (systems.has_stand_ins, systems.has_rpm) = (true, true),
                 Self::Debian12 => systems.debian.extend([Release::Bookworm]),
                 // Debian 12 costs little, and lets test cases upgrade from it.
                 Self::Debian13 => systems.debian.extend([Release::Bookworm, Release::Trixie]),
@@ -163,8 +163,10 @@ impl Lab {
     /// Starts fresh hosts in parallel, and waits until each accepts an SSH login.
     pub(crate) async fn add_hosts(&mut self, names: &[Name], flavour: Flavour) -> Result<()> {
         let started = Instant::now();
-        let rpm = self.images.rpm.as_ref();
-        let rpm = rpm.context("only hard test cases can have hosts with rpm");
+        let rpm = || {
+            let built = self.images.stand_ins()?.rpm.as_ref();
+            built.context("only hard test cases can have hosts with rpm")
+        };
         let debian = |release| {
             let built = self.images.debian.get(&release);
             built.context(
@@ -172,10 +174,10 @@ impl Lab {
             )
         };
         let image = match flavour {
-            Flavour::Bare => &self.images.bare,
-            Flavour::Engine => &self.images.engine,
-            Flavour::Rocky => &rpm?.rocky,
-            Flavour::Sles => &rpm?.sles,
+            Flavour::Bare => &self.images.stand_ins()?.bare,
+            Flavour::Engine => &self.images.stand_ins()?.engine,
+            Flavour::Rocky => &rpm()?.rocky,
+            Flavour::Sles => &rpm()?.sles,
             Flavour::Debian12 => &debian(Release::Bookworm)?.image,
             Flavour::Debian13 => &debian(Release::Trixie)?.image,
         };

@@ -1,5 +1,8 @@
-//! The machine the lab runs on: its tools, its apt mirror, its container engine.
+//! The machine the lab runs on: its apt mirror and its container engine. `.ci/tools.sh` installs its tools.
 
 pub(crate) mod engine;
 pub(crate) mod mirror;
-pub(crate) mod tools;
+
+pub(crate) fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
+}

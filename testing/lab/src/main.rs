@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `machine` | the machine that runs the lab: tools, apt mirror, container engine |
+//! | `machine` | the machine that runs the lab: apt mirror, container engine |
 //! | `recipe` | the lab's build artefacts, cached by a hash of their recipe |
 //! | `lab` | a running lab: services, hosts, inventories, Launchpad runs, detection of leaked secrets |
 //! | `case` | test cases, with assertions on the hosts and the faults that must make them fail |

@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod base;
+pub(crate) mod busybox;
 pub(crate) mod debian;
 pub(crate) mod fake_mke;
 pub(crate) mod host;
@@ -13,5 +14,6 @@ pub(crate) mod rpm;
 pub(crate) mod rpm_host;
 pub(crate) mod rpms;
 pub(crate) mod services;
+pub(crate) mod stand_ins;
 
 pub(crate) use images::{Images, Systems, ensure};

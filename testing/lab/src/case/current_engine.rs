@@ -42,7 +42,7 @@ const RESTORE: &str = r#"*"/ucp:3.8.8 restore"*"#;
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let mut images = test.lab.images.clone();
     let (packages, channel) = current::ensure(&test.lab.paths, &images).await?;
-    images.packages = packages;
+    images.stand_ins.as_mut().context("no stand-ins")?.packages = packages;
     renew_repositories(&images, Engines::Real).await?;
     let (manager, worker) = (test.lab.host("m1")?.clone(), test.lab.host("w1")?.clone());
     let config = test.lab.config().with("/spec/mcr/prune", json!(true));

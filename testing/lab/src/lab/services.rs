@@ -1,7 +1,7 @@
 //! The lab's network, and the package repositories and registries that stand in for the internet.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -99,8 +99,12 @@ pub(crate) async fn start(images: &Images, dir: &Path) -> Result<()> {
         .args([&images.services, "dnsmasq", "--keep-in-foreground"])
         .args(["--no-resolv", "--no-hosts", "--address=/#/"]);
     tokio::try_join!(repositories.run(), registry.run(), name_server.run())?;
-    fill(images).await?;
-    renew_private(images, dir).await?;
+    let mut registry = connect(&images.keys.ca(), REGISTRY, "registry.lab").await?;
+    push_busybox(&mut registry, &images.busybox).await?;
+    if let Some(stand_ins) = &images.stand_ins {
+        push_fakes(&mut registry, &stand_ins.ucp).await?;
+        renew_private(images, dir).await?;
+    }
     wait_repository(REPOSITORIES).await
 }
 
@@ -120,8 +124,9 @@ pub(crate) async fn start_mirror(images: &Images, tls: &Path) -> Result<()> {
         .args(["rm", "--force", &format!("{PREFIX}-mirror")])
         .run()
         .await?;
+    let repository = images.stand_ins()?.packages.repository();
     service("mirror", MIRROR, &[])
-        .args(["-v", &mount(&images.packages.repository(), "/www/ubuntu")])
+        .args(["-v", &mount(&repository, "/www/ubuntu")])
         .args(["-v", &mount(tls, "/tls"), &images.services, "nginx"])
         .run()
         .await?;
@@ -131,13 +136,19 @@ pub(crate) async fn start_mirror(images: &Images, tls: &Path) -> Result<()> {
 fn repositories(images: &Images, engines: Engines) -> Cmd {
     let names = ["repos.mirantis.com", "archive.lab", "busy.lab"];
     let mut run = service("repositories", REPOSITORIES, &names)
-        .args(["-v", &mount(&images.packages.repository(), "/www/ubuntu")])
-        .args(["-v", &mount(&images.archive.dir, "/www/archive")])
         .args(["-v", &mount(&images.keys.tls(), "/tls")]);
-    if let Some(rpms) = images.rpm.as_ref().map(|rpm| &rpm.repositories) {
-        run = run.args(["-v", &mount(&rpms.archive(), "/www/rpm-archive")]);
-        for (vendor, dir) in rpms.products(engines) {
-            run = run.args(["-v", &mount(&dir, &format!("/www/{vendor}"))]);
+    if let Some(stand_ins) = &images.stand_ins {
+        run = run
+            .args([
+                "-v",
+                &mount(&stand_ins.packages.repository(), "/www/ubuntu"),
+            ])
+            .args(["-v", &mount(&stand_ins.archive.dir, "/www/archive")]);
+        if let Some(rpms) = stand_ins.rpm.as_ref().map(|rpm| &rpm.repositories) {
+            run = run.args(["-v", &mount(&rpms.archive(), "/www/rpm-archive")]);
+            for (vendor, dir) in rpms.products(engines) {
+                run = run.args(["-v", &mount(&dir, &format!("/www/{vendor}"))]);
+            }
         }
     }
     for (release, debian) in &images.debian {
@@ -203,7 +214,7 @@ fn mount(path: &Path, inside: &str) -> String {
 }
 
 /// Saves the password of the private registry, and returns the path of its htpasswd file.
-fn write_password(dir: &Path, password: &str) -> Result<std::path::PathBuf> {
+fn write_password(dir: &Path, password: &str) -> Result<PathBuf> {
     // The minimum bcrypt cost is enough for a throwaway password.
     let hash = bcrypt::hash(password, 4).context("cannot hash a password")?;
     write_mode(&dir.join(PRIVATE_PASSWORD_FILE), password, 0o600)?;
@@ -212,10 +223,9 @@ fn write_password(dir: &Path, password: &str) -> Result<std::path::PathBuf> {
     Ok(file)
 }
 
-/// Pushes the MKE, MSR and busybox images.
-async fn fill(images: &Images) -> Result<()> {
-    let mut registry = connect(&images.keys.ca(), REGISTRY, "registry.lab").await?;
-    let ucp = Image::of(&images.ucp, &[], &["tmp"], &["/ucp"])?;
+/// Pushes the images of the fake MKE and MSR.
+async fn push_fakes(registry: &mut Registry, files: &[(PathBuf, String)]) -> Result<()> {
+    let ucp = Image::of(files, &[], &["tmp"], &["/ucp"])?;
     let references: Vec<String> = MKE_VERSIONS
         .iter()
         .flat_map(|version| {
@@ -225,31 +235,26 @@ async fn fill(images: &Images) -> Result<()> {
         })
         .collect();
     registry.push(&ucp, &references).await?;
-    let dtr = Image::of(&images.ucp, &[], &["tmp"], &["/ucp", "dtr"])?.with_image_variable();
+    let dtr = Image::of(files, &[], &["tmp"], &["/ucp", "dtr"])?.with_image_variable();
     let references: Vec<String> = MSR_IMAGES
         .into_iter()
         .flat_map(|name| MSR_VERSIONS.map(|version| format!("mirantis/{name}:{version}")))
         .collect();
-    registry.push(&dtr, &references).await?;
-    let applets = Cmd::new(images.packages.busybox())
-        .arg("--list")
-        .run()
-        .await?;
+    registry.push(&dtr, &references).await
+}
+
+async fn push_busybox(registry: &mut Registry, binary: &Path) -> Result<()> {
+    let applets = Cmd::new(binary).arg("--list").run().await?;
     let links: Vec<(String, &str)> = applets
         .stdout
         .lines()
         .filter(|applet| *applet != "busybox")
         .map(|applet| (format!("bin/{applet}"), "busybox"))
         .collect();
-    let busybox = Image::of(
-        &[(images.packages.busybox(), "bin/busybox".to_owned())],
-        &links,
-        &["tmp"],
-        &[],
-    )?;
-    registry
-        .push(&busybox, &["mirantis/busybox:1".to_owned()])
-        .await
+    let files = [(binary.to_owned(), "bin/busybox".to_owned())];
+    let busybox = Image::of(&files, &links, &["tmp"], &[])?;
+    let references = ["library/busybox:1", "mirantis/busybox:1"].map(str::to_owned);
+    registry.push(&busybox, &references).await
 }
 
 async fn connect(ca: &Path, address: Ipv4Addr, host: &str) -> Result<Registry> {

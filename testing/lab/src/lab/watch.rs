@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use base64::prelude::{BASE64_STANDARD, Engine};
 
-use crate::machine::tools::is_root;
+use crate::machine::is_root;
 
 /// The pause between scans.
 const INTERVAL: Duration = Duration::from_millis(4);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use super::tools::is_root;
+use super::is_root;
 use crate::command::{Cmd, last_lines};
 use crate::paths::Paths;
 use crate::progress::Progress;

@@ -8,8 +8,7 @@ use anyhow::{Context, Result, bail};
 use super::debian::Release;
 use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
-use crate::machine::mirror;
-use crate::machine::tools::is_root;
+use crate::machine::{is_root, mirror};
 use crate::paths::{Paths, write};
 use crate::progress::Progress;
 

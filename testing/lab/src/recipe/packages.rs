@@ -66,10 +66,7 @@ const ENGINES: &[Engine] = &[
     },
 ];
 
-/// Additional downloads: a static shell for container images.
-const EXTRA: &[(&str, &str)] = &[("bookworm", "busybox-static")];
-
-/// The built apt repository, and the busybox binary.
+/// The built apt repository.
 #[derive(Clone, Debug)]
 pub(crate) struct Packages {
     dir: PathBuf,
@@ -87,11 +84,6 @@ impl Packages {
     pub(crate) fn of_channel(&self, channel: &str) -> PathBuf {
         self.repository().join(UBUNTU.pool(channel))
     }
-
-    /// Returns the static busybox.
-    pub(crate) fn busybox(&self) -> PathBuf {
-        self.dir.join("busybox")
-    }
 }
 
 /// Builds the repository unless it is cached.
@@ -101,10 +93,7 @@ pub(crate) async fn ensure(
     keys: &Keys,
     progress: Progress,
 ) -> Result<Packages> {
-    let sources = ENGINES
-        .iter()
-        .flat_map(|engine| engine.sources)
-        .chain(EXTRA);
+    let sources = ENGINES.iter().flat_map(|engine| engine.sources);
     let id = Recipe::new("packages")
         .with(&keys.id)
         .with_all(sources.flat_map(|(suite, package)| [*suite, *package]))
@@ -146,10 +135,7 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
     remove(&work)?;
     let mut debs = Vec::new();
     for suite in ["bookworm", "trixie"] {
-        let wanted = ENGINES
-            .iter()
-            .flat_map(|engine| engine.sources)
-            .chain(EXTRA);
+        let wanted = ENGINES.iter().flat_map(|engine| engine.sources);
         let mut names: Vec<&str> = wanted
             .filter(|source| source.0 == suite)
             .map(|source| source.1)
@@ -179,12 +165,6 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
         )
         .await?;
     }
-    unpack(&deb("bookworm", "busybox-static")?, &work.join("busybox")).await?;
-    copy_first(
-        &work.join("busybox"),
-        &["bin/busybox", "usr/bin/busybox"],
-        &packages.busybox(),
-    )?;
     let signer = keys.signer().await?;
     let channels: Vec<&str> = ENGINES.iter().map(|engine| engine.channel).collect();
     publish(&packages.repository(), UBUNTU, &channels, &signer).await?;
@@ -195,7 +175,7 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
 }
 
 /// Downloads packages with an isolated apt that shares only this machine's mirror and settings.
-async fn download(root: &Path, suite: &str, packages: &[&str]) -> Result<PathBuf> {
+pub(super) async fn download(root: &Path, suite: &str, packages: &[&str]) -> Result<PathBuf> {
     for dir in [
         "etc/apt/apt.conf.d",
         "etc/apt/preferences.d",
@@ -331,7 +311,7 @@ fn lay_out(tree: &Path) -> Result<()> {
     write(&containerd.join("containerd.service"), CONTAINERD_SERVICE)
 }
 
-fn copy_first(root: &Path, sources: &[&str], to: &Path) -> Result<()> {
+pub(super) fn copy_first(root: &Path, sources: &[&str], to: &Path) -> Result<()> {
     use std::os::unix::fs::PermissionsExt;
     let candidates = sources.iter().map(|source| root.join(source));
     let Some(from) = candidates.into_iter().find(|path| path.is_file()) else {

@@ -15,7 +15,12 @@ const REPOSITORY: &str = "https://repos.mirantis.com";
 
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     // The repositories offer both engines, so only the version in `packages` selects the older one.
-    let debs = test.lab.images.packages.of_channel(OLD_CHANNEL);
+    let debs = test
+        .lab
+        .images
+        .stand_ins()?
+        .packages
+        .of_channel(OLD_CHANNEL);
     let version = version_of(&one_deb(&debs, "docker-ee")?).await?;
     let upstream = upstream_version(&version);
 

@@ -28,7 +28,7 @@ const CHANNEL: &str = "channel";
 pub(crate) async fn ensure(paths: &Paths, images: &Images) -> Result<(Packages, String)> {
     let cache = Cache::new(paths.cache());
     let id = Recipe::new("current-engine")
-        .with_all([&images.packages.id, CLIENT])
+        .with_all([&images.stand_ins()?.packages.id, CLIENT])
         .with_all(ENGINE.iter().chain(&RUNTIME))
         .id();
     let at = |dir| Packages {
@@ -61,7 +61,8 @@ async fn make(packages: &Packages, work: &Path, images: &Images) -> Result<()> {
     let versions = Versions::of(&engine).await?;
     let series = Vec::from_iter(versions.engine.split('.').take(2));
     let channel = format!("stable-{}", series.join("."));
-    let copy = Cmd::new("cp").arg("-a").arg(&images.packages.dir);
+    let original = &images.stand_ins()?.packages;
+    let copy = Cmd::new("cp").arg("-a").arg(&original.dir);
     copy.arg(&packages.dir).run().await?;
     lay_out(work)?;
     pack("libcap2", work, &versions, &packages.of_channel(&channel)).await?;
