@@ -478,7 +478,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "bench/speed-fresh",
-        about: "how long a cluster takes on 4 bare hosts, beside the packages of the engine alone",
+        about: "how long an install, later runs and a reset take on 4 hosts, beside those of `OTHER_LAUNCHPAD`",
         hosts: &["m1", "m2", "m3", "w1"],
         flavour: Flavour::Bare,
         from: State::Bare,

@@ -2,18 +2,17 @@
 //! `OTHER_LAUNCHPAD`. There are no thresholds, because machines differ.
 
 pub(super) mod ansible;
+mod program;
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
-use futures_util::future::try_join_all;
 
-use super::{Flavour, TestContext, engine};
+use self::program::Program;
+use super::{Flavour, TestContext};
 use crate::lab::Host;
-use crate::lab::config::Config;
 use crate::lab::launchpad::Launchpad;
-use crate::recipe::host::USER;
 
 /// The script that gathers the facts of a host.
 const DISCOVER: &str = include_str!("../../../../crates/product/src/facts/discover.sh");
@@ -23,6 +22,11 @@ const TIMES: usize = 5;
 
 /// The number of samples of a fresh install.
 const INSTALLS: usize = 3;
+
+/// The commands that change nothing on an installed cluster.
+const REPEATABLE: [&[&str]; 2] = [&["apply"], &["describe", "hosts"]];
+
+const RESET: &[&str] = &["reset", "--force"];
 
 /// The flag that removes launchpad's label from a node.
 const UNLABEL: &str = "--label-rm com.mirantis.launchpad.managed";
@@ -49,59 +53,47 @@ pub(crate) async fn thirty(test: &mut TestContext) -> Result<()> {
         let spent = median(try_times(|| discover(&host)).await?);
         say(test, &format!("processor time of a {role}'s facts"), spent);
     }
-    let own = test.launchpad()?.clone();
-    let other = std::env::var_os("OTHER_LAUNCHPAD").map(PathBuf::from);
-    let other = other.map(|path| beside(test, &path)).transpose()?;
-    if other.is_some() {
-        // The Go Launchpad treats the engine and MKE as absent if the login user has no access to the engine.
-        let joins = format!("usermod -aG docker {USER}");
-        try_join_all(test.lab.hosts.iter().map(|host| host.sh(&joins))).await?;
-    }
-    // The Go Launchpad rejects `spec.mcr.repoKeys`.
-    let other_path = test.lab.dir().join("other.yaml");
-    Config::of(&test.lab.hosts, &test.lab.key()).save(&other_path)?;
-    let other_path = other_path.display().to_string();
-    for words in [&["apply"][..], &["describe", "hosts"]] {
-        let what = format!("{} with nothing to do", words.join(" "));
-        let took = median(try_times(|| time(&own, words, &path)).await?);
-        say(test, &what, took);
-        if let Some(other) = &other {
-            let took = time(other, words, &other_path).await?;
-            say(test, &format!("{what}, the other launchpad"), took);
+    let programs = Program::all(test).await?;
+    for words in REPEATABLE {
+        for program in &programs {
+            program.prepare(test).await?;
+            let samples = try_times(|| program.time(words)).await?;
+            say_samples(test, &program.title(words), samples);
         }
     }
     Ok(())
 }
 
-/// Compares a fresh install on four hosts with its lower bound, the time to install the engine packages.
+/// Measures the life of a cluster on four hosts. The programs take turns, so that a drift in speed affects both.
 pub(crate) async fn four(test: &mut TestContext) -> Result<()> {
-    let names = ["m1", "m2", "m3", "w1"];
-    let (mut engines, mut clusters) = (Vec::new(), Vec::new());
+    let programs = Program::all(test).await?;
+    let mut samples = BTreeMap::<String, Vec<Duration>>::new();
     for _ in 0..INSTALLS {
-        test.start_hosts(&names, Flavour::Bare).await?;
-        let started = Instant::now();
-        try_join_all(test.lab.hosts.iter().map(engine::install)).await?;
-        engines.push(started.elapsed());
-
-        test.start_hosts(&names, Flavour::Bare).await?;
-        let path = test.save(&test.lab.config())?;
-        let installed = test.launchpad()?.run(&["apply", "-c", &path]).await?;
-        let installed = installed.expect(0)?;
-        clusters.push(installed.took);
-        for line in installed.text().lines() {
-            if line.contains(": done in") && !line.contains("INFO  1") {
-                test.say(line);
+        for program in &programs {
+            test.start_hosts(&["m1", "m2", "m3", "w1"], Flavour::Bare)
+                .await?;
+            program.prepare(test).await?;
+            let install = format!("{}, on bare hosts", program.title(&["apply"]));
+            samples
+                .entry(install)
+                .or_default()
+                .push(program.time(&["apply"]).await?);
+            for words in REPEATABLE.into_iter().chain([RESET]) {
+                let took = program.time(words).await?;
+                samples.entry(program.title(words)).or_default().push(took);
             }
         }
     }
-    say(test, "the engine alone on 4 bare hosts", median(engines));
-    say(test, "apply on 4 bare hosts", median(clusters));
+    for (what, samples) in samples {
+        say_samples(test, &what, samples);
+    }
     Ok(())
 }
 
-fn beside(test: &TestContext, binary: &Path) -> Result<Launchpad> {
-    let dir = test.lab.dir();
-    Launchpad::new(binary, &dir.join("other-home"), &dir.join("other-output"))
+fn say_samples(test: &TestContext, what: &str, samples: Vec<Duration>) {
+    let all = format!("{samples:.2?}");
+    say(test, what, median(samples));
+    test.lab.progress.detail(all);
 }
 
 fn say(test: &TestContext, what: &str, took: Duration) {
