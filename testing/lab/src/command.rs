@@ -168,6 +168,20 @@ impl Cmd {
         Ok(finished)
     }
 
+    /// Runs the program with its output on this process's terminal. Any exit status but 0 is an error.
+    pub(crate) async fn show(self) -> Result<()> {
+        let shown = self.shown();
+        let running = self.command().stdin(Stdio::null()).status();
+        let status = tokio::time::timeout(self.deadline, running)
+            .await
+            .with_context(|| format!("`{shown}` has not ended in time"))?
+            .with_context(|| format!("cannot run `{shown}`"))?;
+        if !status.success() {
+            bail!("`{shown}` ended with status {}", exit_code(status));
+        }
+        Ok(())
+    }
+
     /// Returns whether the program starts and exits with 0.
     pub(crate) async fn succeeds(self) -> bool {
         self.finish()

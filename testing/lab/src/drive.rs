@@ -12,6 +12,7 @@ use crate::cache::remove;
 use crate::case::{self, Outcome};
 use crate::client;
 use crate::command::Cmd;
+use crate::demo;
 use crate::lab::{self, Flavour, Lab, Name, PREFIX};
 use crate::machine::engine;
 use crate::paths::Paths;
@@ -50,6 +51,12 @@ enum Command {
         /// The binary to test instead of the one cargo has built
         #[arg(long)]
         launchpad: Option<PathBuf>,
+    },
+    /// Install a swarm on three Debian hosts, and reboot them while a client uses a service
+    Demo {
+        /// Keep the hosts afterwards
+        #[arg(long)]
+        keep: bool,
     },
     /// Plant faults and make sure that the test cases see them
     Faults {
@@ -134,6 +141,20 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
             let after = if keep { After::Keep } else { After::Remove };
             let outcomes = until_signal(&paths, progress, work, after).await?;
             Ok(report(progress, &outcomes))
+        }
+        Command::Demo { keep } => {
+            let systems = Flavour::systems([demo::FLAVOUR]);
+            let work = async {
+                progress.say("preparing three Debian hosts; the first run builds their image");
+                let (mut lab, _dir) = fresh(&paths, &systems, progress, keep).await?;
+                demo::run(&mut lab).await
+            };
+            let after = if keep { After::Keep } else { After::Remove };
+            let result = until_signal(&paths, progress, work, after).await;
+            if keep {
+                demo::say_how_to_continue(&paths, &standing(&paths));
+            }
+            Ok(demo::report(&result?))
         }
         Command::Faults { faults, launchpad } => {
             let faults = case::select_faults(&faults)?;

@@ -9,6 +9,7 @@ pub(crate) mod launchpad;
 pub(crate) mod logs;
 pub(crate) mod services;
 pub(crate) mod slow;
+pub(crate) mod traffic;
 pub(crate) mod watch;
 pub(crate) mod wrappers;
 

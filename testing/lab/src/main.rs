@@ -8,6 +8,7 @@
 //! | `case` | test cases, with assertions on the hosts and the faults that must make them fail |
 //! | `recordings` | runs the commands of `testing/conformance`, and compares or records the answers |
 //! | `client` | client tests: third-party tools against a running fleet |
+//! | `demo` | `./dev demo --real`: installs a swarm, and reboots it under load |
 //! | `drive` | the subcommands of this binary |
 
 #![expect(
@@ -19,6 +20,7 @@ mod cache;
 mod case;
 mod client;
 mod command;
+mod demo;
 mod drive;
 mod https;
 mod lab;

@@ -3,14 +3,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use futures_util::future::select_ok;
 use rustix::process::Signal;
-use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
 
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
-use crate::lab::{Config, Host};
+use crate::lab::{Config, Host, traffic};
 
 /// Starts both replicas on m1. Each has its own port, so that they can share a node.
 const DEPLOY: &str = r#"
@@ -19,7 +16,7 @@ docker service rm web || true
 others pause
 docker service create --quiet --name web --replicas 2 --network host --env 'PORT=809{{.Task.Slot}}' \
     --mount type=bind,src=/srv,dst=/srv mirantis/busybox:1 \
-    sh -c 'test ! -e /srv/broken || exit 1; trap "exit 0" TERM; nc -ll -p $PORT -e echo up & wait'
+    sh -c 'test ! -e /srv/broken || exit 1; trap "exit 0" TERM; hostname >/tmp/index.html; httpd -f -p $PORT -h /tmp & wait'
 others active"#;
 
 const PORTS: [u16; 2] = [8091, 8092];
@@ -91,19 +88,11 @@ async fn while_serving(
     let path = test.save(config)?;
     let words = [&[words[0], "-c", &path], &words[1..]].concat();
     let launchpad = test.launchpad()?;
-    let (mut requests, mut unanswered) = (0, 0);
-    let client = async {
-        loop {
-            requests += 1;
-            unanswered += usize::from(!answers(&test.lab.hosts).await);
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    let run = tokio::select! {
-        run = launchpad.run(&words) => run?,
-        never = client => never,
-    };
+    let addresses = traffic::addresses(&test.lab.hosts, &PORTS);
+    let (run, traffic) = traffic::during(&addresses, launchpad.run(&words)).await;
+    let run = run?;
     let text = run.text();
+    let (requests, unanswered) = (traffic.requests(), traffic.unanswered);
     ensure!(
         unanswered == 0,
         "no replica has answered {unanswered} of {requests} requests:\n{text}"
@@ -111,16 +100,4 @@ async fn while_serving(
     test.say(format!("a replica has answered all {requests} requests"));
     run.expect(status)?;
     Ok(text)
-}
-
-async fn answers(hosts: &[Host]) -> bool {
-    let ask = |address| Box::pin(async move { TcpStream::connect(address).await?.read_u8().await });
-    let addresses = hosts
-        .iter()
-        .flat_map(|host| PORTS.map(|port| (host.ip, port)));
-    let asked: Vec<_> = addresses.map(ask).collect();
-    matches!(
-        tokio::time::timeout(Duration::from_secs(10), select_ok(asked)).await,
-        Ok(Ok(_))
-    )
 }

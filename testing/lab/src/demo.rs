@@ -1,0 +1,100 @@
+//! `./dev demo --real`: installs a swarm on three Debian hosts, and reboots them while a client uses a web service.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use crate::command::Cmd;
+use crate::lab::traffic::{self, Traffic};
+use crate::lab::{Flavour, Lab, Name};
+use crate::paths::{Paths, write};
+
+pub(crate) const FLAVOUR: Flavour = Flavour::Debian12;
+
+const HOSTS: [&str; 3] = ["m1", "m2", "m3"];
+
+const CONFIG: &str = include_str!("../files/demo/launchpad.yaml");
+
+/// Each replica serves the name of its node. The command returns when both run.
+const DEPLOY: &str = r#"launchpad exec --target m1 --sudo -- docker service create --quiet --name web --replicas 2 \
+    --publish mode=host,published=80,target=80 --env 'NODE={{.Node.Hostname}}' --init \
+    busybox:1 sh -c 'echo $NODE >/tmp/index.html && exec httpd -f -h /tmp'"#;
+
+const PORT: u16 = 80;
+
+/// Timeout for each command.
+const DEADLINE: Duration = Duration::from_secs(1200);
+
+/// Runs the commands of the demo, and returns what the client saw during the reboots.
+pub(crate) async fn run(lab: &mut Lab) -> Result<Traffic> {
+    let names = HOSTS.iter().map(|name| name.parse());
+    let names = names.collect::<Result<Vec<Name>>>()?;
+    lab.add_hosts(&names, FLAVOUR).await?;
+    write(&lab.dir().join("launchpad.yaml"), CONFIG)?;
+
+    comment("The hosts are containers with a minimal Debian 12, and have no Docker yet.");
+    type_command(lab, "cat launchpad.yaml").await?;
+    comment("Install Debian's docker.io, and form a swarm.");
+    type_command(lab, "launchpad apply").await?;
+    comment("Deploy a web service with two replicas.");
+    type_command(lab, DEPLOY).await?;
+    comment("Reboot all hosts, while a client sends several requests per second.");
+    let addresses = traffic::addresses(&lab.hosts, &[PORT]);
+    let reboot = type_command(lab, "launchpad roll --reboot --yes");
+    let (rebooted, traffic) = traffic::during(&addresses, reboot).await;
+    rebooted.map(|()| traffic)
+}
+
+/// Prints what the client saw. An unanswered request fails the demo.
+pub(crate) fn report(traffic: &Traffic) -> ExitCode {
+    comment("The client sent each request to all hosts, and took the first answer.");
+    for (node, count) in &traffic.answers {
+        println!("{count:>6} answered by {node}");
+    }
+    println!(
+        "{:>6} of {} unanswered",
+        traffic.unanswered,
+        traffic.requests()
+    );
+    if traffic.unanswered == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
+}
+
+/// Prints the commands with which to use and remove the hosts, whose files are in `dir`.
+pub(crate) fn say_how_to_continue(paths: &Paths, dir: &Path) {
+    comment("The hosts keep running until you run `./dev lab down`. To use them:");
+    println!(
+        "HOME='{dir}/home' '{}' status --config '{dir}/launchpad.yaml'",
+        paths.launchpad().display(),
+        dir = dir.display(),
+    );
+}
+
+fn comment(text: &str) {
+    println!("\n# {text}");
+}
+
+/// Prints a command line, and runs it in the lab's directory.
+async fn type_command(lab: &Lab, line: &str) -> Result<()> {
+    println!("$ {line}");
+    let binary = lab.paths.launchpad();
+    let inherited = std::env::var_os("PATH").unwrap_or_default();
+    let directories = binary.parent().map(Path::to_owned).into_iter();
+    let path = std::env::join_paths(directories.chain(std::env::split_paths(&inherited)))
+        .context("cannot add the directory of launchpad to the PATH")?;
+    // With `exec`, an interruption kills the command itself, and not only its shell.
+    Cmd::new("sh")
+        .args(["-c", &format!("exec {line}")])
+        .inside(lab.dir())
+        .env("PATH", path)
+        // Host keys and logs stay out of the user's home directory.
+        .env("HOME", lab.home())
+        .within(DEADLINE)
+        .show()
+        .await
+}
