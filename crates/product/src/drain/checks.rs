@@ -105,7 +105,8 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
             return None;
         };
         let name = &node.hostname;
-        let message = format!("the node `{name}` stays drained from an earlier run{why}");
+        let state = if node.availability == Availability::Pause { "paused" } else { "drained" };
+        let message = format!("the node `{name}` stays {state} from an earlier run{why}");
         Some(CheckId::LeftDrained.warning(None, message, hint))
     });
     findings.collect()

@@ -102,7 +102,7 @@ async fn a_node_that_stays_drained_keeps_the_last_worker_in_service() {
         assert_has(&failed.stderr, "launchpad roll --only w1,w2 ");
         site.expect_refusal(
             "roll --yes --only w2 -- true",
-            "while w1 stays drained, only w2 can run",
+            "while w1 stays out of service, only w2 can run",
         )
         .await;
         assert_has(

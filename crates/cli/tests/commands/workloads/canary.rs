@@ -107,6 +107,11 @@ async fn the_next_run_undoes_the_pause_of_a_run_that_has_quit() {
         &site.expect("status", 0).await.stdout,
         "has paused the node",
     );
+    // The next run must not take a replica there for a proof of the change.
+    site.on("m1", "docker node inspect w2 | grep is_unchanged")
+        .await;
+    let other = site.expect("roll --dry-run --only w1 -- true", 1).await;
+    assert_has(&other.stderr, "`w2` stays paused from an earlier run");
 
     site.expect("apply --break-lock", 0).await;
 

@@ -44,7 +44,7 @@ pub(crate) struct Record {
     /// Whether the node was drained for a command of `roll` that has not succeeded yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_unfinished_command: bool,
-    /// Whether the downtime has ended before the node got `change`.
+    /// Whether the node has not got `change`, because its drain is still running or was undone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unchanged: bool,
     /// The closed entries of services that have left the node after inconclusive failures, and are not

@@ -301,5 +301,9 @@ impl NodeEntry {
             self.has_change &= self.record.change == down.change;
             self.record.change.clone_from(&down.change);
         }
+        // If the run is killed during the drain, the next one must not take the node for a changed one.
+        if down.interruption == Interruption::Drain {
+            self.record.is_unchanged = !self.has_change;
+        }
     }
 }

@@ -136,7 +136,7 @@ pub(crate) async fn announce(
             ", ",
         );
         plan.steps[first].notices.push(format!(
-            "Also unavailable during the whole run: {names} (drained)."
+            "Also unavailable during the whole run: {names} (out of service)."
         ));
     }
     let present = |(cause, names)| present(cx, plan, first, cause, names);

@@ -173,7 +173,7 @@ pub(super) fn spare_last_nodes(
     }
     let drained = list(drained.iter().map(host_name), ", ");
     let message = format!(
-        "while {drained} stays drained, only {} can run these workloads: {}",
+        "while {drained} stays out of service, only {} can run these workloads: {}",
         list(last.iter(), ", "),
         list(workloads.iter(), ", ")
     );
