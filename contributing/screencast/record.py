@@ -31,6 +31,7 @@ from tempfile import TemporaryDirectory
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 OLD_CHANNEL = "stable-23.0"
 NEW_CHANNEL = "stable-25.0"
+OPENING = "launchpad status"
 # Each command with its exit status, the seconds that its output takes, and the seconds to read it.
 SCENES = [
     (f"sed -i 's/{OLD_CHANNEL}/{NEW_CHANNEL}/' launchpad.yaml", 0, 0.0, 0.6),
@@ -70,9 +71,10 @@ def record(home: Path) -> list[Frame]:
     tutorial = (DOCS / "tutorial.yaml").read_text()
     (home / "old.yaml").write_text(tutorial.replace(NEW_CHANNEL, OLD_CHANNEL))
     start = "launchpad fleet up old.yaml --directory fleet --from installed --seed 1 --time scaled=10"
-    frames = [(PROMPT, 0.3)]
     with spawn(start, home, home) as (_, terminal):
         read(terminal, until="launchpad fleet down")
+        # Viewers that do not animate show only the first frame.
+        frames = [(f"{PROMPT}{OPENING}\r\n{run(OPENING, 0, home)}{PROMPT}", 3.0)]
         for command, status, seconds, pause in SCENES:
             frames += [(key, 0.025) for key in command]
             frames.append(("\r\n", 0.2))

@@ -101,16 +101,10 @@ async fn missing_configuration_suggests_init_or_the_config_flag() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_example_of_the_readme_leads_to_a_kubeconfig() {
-    let (_, example) = include_str!("../../../../../README.md")
-        .split_once("```yaml\n")
-        .unwrap();
-    let (example, _) = example.split_once("```").unwrap();
-    let site = site::Site::bare(&["m1", "w1"], &[]).with_balancer();
-    let config = example
-        .replace("10.0.0.11", &site.address("m1"))
-        .replace("10.0.0.21", &site.address("w1"))
-        .replace("user: ops", "user: lab");
+async fn an_install_without_credentials_leads_to_a_kubeconfig() {
+    let site = site::Site::bare(&["m1", "w1"], &[]);
+    let credentials = format!("adminUsername: admin, adminPassword: {}, ", site::PASSWORD);
+    let config = site.config().replace(&credentials, "");
     let applied = run(&site.fleet, &config, "apply").await;
     let (_, advice) = applied.stderr.split_once("next: ").unwrap();
     let (keys, command) = advice.split_once("then: launchpad ").unwrap();

@@ -39,6 +39,7 @@ async fn readme_shows_the_plan_of_its_configuration() {
     let mut shell = Shell::new();
     shell.directory = shell.home.path().to_owned();
     std::fs::write(shell.directory.join("launchpad.yaml"), config).unwrap();
+    shell.run("export MKE_ADMIN_PASSWORD=s3cret-of-admin").await;
     shell
         .run("launchpad fleet up launchpad.yaml --time real")
         .await;
