@@ -5,6 +5,7 @@ mod backups;
 mod engines;
 mod life;
 mod refusals;
+mod released;
 
 use crate::site::{CHANNELS, PASSWORD, Site, settle};
 

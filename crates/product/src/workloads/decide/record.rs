@@ -319,14 +319,22 @@ mod tests {
         "inconclusive":{"service/api":{"name":"api","kind":"replicated","ready":3,"replicas":["t3"],"relapse":
             {"nodes":["n1"],"seconds":10,"attempts":["t4","t5"],"downtimes":["n1"],"unexplained":["t5"],"missed":["db"]}}}}"#;
 
+    /// The keys that release 0.7.0 has added, for unfinished rollouts and the pods of operators.
+    const POD_KEYS: &str = r#"{"kubernetes_name":"w1","is_partial":false,"workloads":{
+        "a":{"name":"shop/app-5d","ready":2,"replicas":[""],"baseline":{"size":2},"kind":
+            {"pods":{"namespace":"shop","label":{"template_hash":"5d"},"has_size":true,"other_hashes":["6e"]}}},
+        "b":{"name":"shop/db","ready":3,"replicas":[""],"kind":{"pods":{"namespace":"shop","label":"neither",
+            "has_size":false,"owner":{"api_version":"example.com/v1","kind":"Database"}}}}}}"#;
+
     #[test]
     fn stored_records_open_whole() {
         let samples = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/../cli/tests/commands/data/released-state"
         );
-        let mut labels = Vec::from([STORED, RARE_KEYS, DEPENDENCY_KEYS].map(str::to_owned));
-        for release in ["0.4.0", "0.5.0", "0.6.0"] {
+        let mut labels =
+            Vec::from([STORED, RARE_KEYS, DEPENDENCY_KEYS, POD_KEYS].map(str::to_owned));
+        for release in ["0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
             labels.push(
                 std::fs::read_to_string(format!("{samples}/{release}/downtime.json")).unwrap(),
             );
