@@ -25,6 +25,23 @@ async fn socket_activation_passes_datagrams_to_the_program() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_job_continues_after_its_client_is_killed() {
+    let (fleet, host) = host_of("ubuntu-22.04", |_| {});
+    let script = r"printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=/usr/bin/sleep 5' \
+            >/etc/systemd/system/slow.service
+        systemctl daemon-reload
+        for verb in start restart; do
+            timeout 1 systemctl $verb slow; echo $?
+            sleep 10
+            systemctl is-active slow
+        done";
+
+    let ran = bash(&fleet, host, script).await;
+
+    assert_eq!(ran.stdout, "124\nactive\n124\nactive\n", "{ran:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_port_can_be_dialled_while_a_process_listens() {
     let (fleet, host) = fleet();
     let script = "timeout 5 systemd-socket-activate -l 2377 -l 443 sleep 60 2>/dev/null &

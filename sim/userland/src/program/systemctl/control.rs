@@ -1,14 +1,15 @@
 //! Starts and stops systemd units.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::daemon::{self, Exit, WITHOUT_IPTABLES};
 use super::{Invocation, unit};
 use crate::program::machine::lacks_module;
 use fleet::daemon::seam;
-use fleet::process::{Pid, Process, Signal};
+use fleet::process::{Pid, Process, ProcessExit, ProcessSpec, Signal};
 use fleet::systemd::{Active, Behaviour, Entry, Load, Unit, UnitState, split_words};
-use fleet::{Fleet, HostId};
+use fleet::{Fleet, HostId, launch};
 
 /// The error of a failed job, such as starting or stopping a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +30,8 @@ pub(super) struct Manager {
 pub(crate) async fn start(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
     let known = unit(invocation, name);
     refuse(&known, name, "start")?;
-    Manager::of(invocation).start(&known, 0).await
+    let manager = Manager::of(invocation);
+    run_job(invocation, async move { manager.start(&known, 0).await }).await
 }
 
 /// Stops a unit and the units that require it.
@@ -59,8 +61,42 @@ pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(
     let known = unit(invocation, name);
     refuse(&known, name, "restart")?;
     let manager = Manager::of(invocation);
-    manager.stop(&known).await;
-    manager.start(&known, 0).await
+    run_job(invocation, async move {
+        manager.stop(&known).await;
+        manager.start(&known, 0).await
+    })
+    .await
+}
+
+/// Runs a job in a process of the service manager. It continues if `systemctl` is killed, but ends with its host.
+async fn run_job(
+    invocation: &Invocation,
+    job: impl Future<Output = Result<(), JobError>> + Send + 'static,
+) -> Result<(), JobError> {
+    let spec = ProcessSpec {
+        parent: Pid(1),
+        session: 0,
+        user: "root".to_owned(),
+        command: vec!["(systemd)".to_owned()],
+        ignored: BTreeSet::new(),
+    };
+    let (sender, result) = tokio::sync::oneshot::channel();
+    launch::start(
+        &invocation.fleet,
+        invocation.host,
+        spec,
+        |_, _| async move {
+            // The client may be gone.
+            let _ = sender.send(job.await);
+            (ProcessExit::Code(0), Duration::ZERO)
+        },
+    );
+    result.await.unwrap_or_else(|_| {
+        Err(JobError {
+            text: "Job canceled.\n".to_owned(),
+            status: 1,
+        })
+    })
 }
 
 /// `systemctl reload` and `reload-or-restart`.
