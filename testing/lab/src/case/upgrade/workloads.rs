@@ -219,10 +219,10 @@ fn only(test: &TestContext, names: &[&str]) -> Result<String> {
 
 /// Checks that the run has stopped after the first host on which a service lost a task for good.
 async fn check_lost_only_on(test: &mut TestContext, service: &str, last: &str) -> Result<()> {
-    // The first row of each slot is its newest task.
+    // The first row of each slot is its newest task. That has no node during a part of its restart delay.
     let list = format!(
-        "docker service ps {service} --format '{{{{.Name}}}} {{{{.Node}}}} {{{{.CurrentState}}}}' | \
-         awk '!seen[$1]++ && $3 != \"Running\" {{ print $2 }}' | sort -u"
+        "docker service ps {service} --format '{{{{.Name}}}},{{{{.Node}}}},{{{{.CurrentState}}}}' | \
+         awk -F, '$2 != \"\" && !seen[$1]++ && $3 !~ /^Running/ {{ print $2 }}' | sort -u"
     );
     let nodes = test.lab.host("m1")?.sh(&list).await?;
     test.check_equal(
