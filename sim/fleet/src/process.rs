@@ -532,3 +532,16 @@ pub struct ProcessSpec {
     /// The signals that are initially ignored.
     pub ignored: BTreeSet<Signal>,
 }
+
+impl ProcessSpec {
+    /// Returns the attributes of a child of init that runs as root, outside any session.
+    pub fn daemon(command: Vec<String>) -> Self {
+        Self {
+            parent: Pid(1),
+            session: 0,
+            user: "root".to_owned(),
+            command,
+            ignored: BTreeSet::new(),
+        }
+    }
+}

@@ -30,7 +30,8 @@ async fn a_job_continues_after_its_client_is_killed() {
     let script = r"printf '%s\n' '[Service]' Type=oneshot RemainAfterExit=yes 'ExecStart=/usr/bin/sleep 5' \
             >/etc/systemd/system/slow.service
         systemctl daemon-reload
-        for verb in start restart; do
+        for verb in start restart reload-or-restart; do
+            [ $verb != reload-or-restart ] || systemctl stop slow
             timeout 1 systemctl $verb slow; echo $?
             sleep 10
             systemctl is-active slow
@@ -38,7 +39,7 @@ async fn a_job_continues_after_its_client_is_killed() {
 
     let ran = bash(&fleet, host, script).await;
 
-    assert_eq!(ran.stdout, "124\nactive\n124\nactive\n", "{ran:?}");
+    assert_eq!(ran.stdout, "124\nactive\n".repeat(3), "{ran:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -186,13 +186,7 @@ fn is_simulated(invocation: &Invocation, path: &str) -> bool {
 }
 
 fn stay(invocation: &Invocation, words: Vec<String>) -> Child {
-    let birth = ProcessSpec {
-        parent: Pid(1),
-        session: 0,
-        user: "root".to_owned(),
-        command: words,
-        ignored: std::collections::BTreeSet::new(),
-    };
+    let birth = ProcessSpec::daemon(words);
     let for_ever = |_, _| std::future::pending::<(ProcessExit, Duration)>();
     start(&invocation.fleet, invocation.host, birth, for_ever)
 }

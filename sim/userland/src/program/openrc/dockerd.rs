@@ -38,13 +38,7 @@ pub(super) fn start(invocation: &Invocation, words: Vec<String>, said: Writer) -
         pidfile: pidfile.map_or(PIDFILE, String::as_str).to_owned(),
         has_started: false,
     };
-    let birth = ProcessSpec {
-        parent: Pid(1),
-        session: 0,
-        user: "root".to_owned(),
-        command: words,
-        ignored: BTreeSet::new(),
-    };
+    let birth = ProcessSpec::daemon(words);
     launch::start(&invocation.fleet, invocation.host, birth, |pid, control| {
         engine.run(pid, control, said)
     })

@@ -1,15 +1,14 @@
-//! Starts and stops systemd units.
+//! The service manager, which starts and stops systemd units.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::Invocation;
 use super::daemon::{self, Exit, WITHOUT_IPTABLES};
-use super::{Invocation, unit};
 use crate::program::machine::lacks_module;
 use fleet::daemon::seam;
-use fleet::process::{Pid, Process, ProcessExit, ProcessSpec, Signal};
+use fleet::process::{Pid, Process, Signal};
 use fleet::systemd::{Active, Behaviour, Entry, Load, Unit, UnitState, split_words};
-use fleet::{Fleet, HostId, launch};
+use fleet::{Fleet, HostId};
 
 /// The error of a failed job, such as starting or stopping a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,126 +23,6 @@ pub(crate) struct JobError {
 pub(super) struct Manager {
     pub(super) fleet: Fleet,
     pub(super) host: HostId,
-}
-
-/// Starts a unit and its dependencies.
-pub(crate) async fn start(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
-    let known = unit(invocation, name);
-    refuse(&known, name, "start")?;
-    let manager = Manager::of(invocation);
-    run_job(invocation, async move { manager.start(&known, 0).await }).await
-}
-
-/// Stops a unit and the units that require it.
-pub(crate) async fn stop(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
-    let known = unit(invocation, name);
-    let manager = Manager::of(invocation);
-    let is_active = manager.state(&known.name).active != Active::Inactive;
-    if known.load == Load::NotFound && !is_active {
-        return Err(JobError {
-            text: format!("Failed to stop {name}: Unit {name} not loaded.\n"),
-            status: 5,
-        });
-    }
-    manager.stop(&known).await;
-    let socket = known.name.replace(".service", ".socket");
-    let is_triggered = socket != known.name && manager.state(&socket).is_active();
-    if is_active && is_triggered {
-        invocation.complain(&format!(
-            "Warning: Stopping {}, but it can still be activated by:\n  {socket}\n",
-            known.name
-        ));
-    }
-    Ok(())
-}
-
-pub(crate) async fn restart(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
-    let known = unit(invocation, name);
-    refuse(&known, name, "restart")?;
-    let manager = Manager::of(invocation);
-    run_job(invocation, async move {
-        manager.stop(&known).await;
-        manager.start(&known, 0).await
-    })
-    .await
-}
-
-/// Runs a job in a process of the service manager. It continues if `systemctl` is killed, but ends with its host.
-async fn run_job(
-    invocation: &Invocation,
-    job: impl Future<Output = Result<(), JobError>> + Send + 'static,
-) -> Result<(), JobError> {
-    let spec = ProcessSpec {
-        parent: Pid(1),
-        session: 0,
-        user: "root".to_owned(),
-        command: vec!["(systemd)".to_owned()],
-        ignored: BTreeSet::new(),
-    };
-    let (sender, result) = tokio::sync::oneshot::channel();
-    launch::start(
-        &invocation.fleet,
-        invocation.host,
-        spec,
-        |_, _| async move {
-            // The client may be gone.
-            let _ = sender.send(job.await);
-            (ProcessExit::Code(0), Duration::ZERO)
-        },
-    );
-    result.await.unwrap_or_else(|_| {
-        Err(JobError {
-            text: "Job canceled.\n".to_owned(),
-            status: 1,
-        })
-    })
-}
-
-/// `systemctl reload` and `reload-or-restart`.
-pub(super) async fn reload(
-    invocation: &mut Invocation,
-    name: &str,
-    verb: &str,
-) -> Result<(), JobError> {
-    let known = unit(invocation, name);
-    refuse(&known, name, verb)?;
-    let manager = Manager::of(invocation);
-    if !manager.state(&known.name).is_active() {
-        if verb == "reload-or-restart" {
-            return manager.start(&known, 0).await;
-        }
-        return Err(JobError {
-            text: format!("{} is not active, cannot reload.\n", known.name),
-            status: 1,
-        });
-    }
-    if known.value("Service", "ExecReload").is_none() {
-        if verb == "reload-or-restart" {
-            return restart(invocation, name).await;
-        }
-        return Err(JobError {
-            text: format!(
-                "Failed to reload {name}: Job type reload is not applicable for unit {name}.\n"
-            ),
-            status: 3,
-        });
-    }
-    Ok(())
-}
-
-/// `systemctl kill`: stops a service, and restarts it if `Restart=` is set and is not `no`.
-pub(super) async fn kill(invocation: &mut Invocation, name: &str) -> Result<(), JobError> {
-    let known = unit(invocation, name);
-    refuse(&known, name, "kill")?;
-    let manager = Manager::of(invocation);
-    manager.stop(&known).await;
-    if known
-        .value("Service", "Restart")
-        .is_some_and(|when| when != "no")
-    {
-        return manager.start(&known, 0).await;
-    }
-    Ok(())
 }
 
 /// Kills a host's dockerd with SIGKILL, and simulates systemd's automatic restart.
@@ -199,29 +78,8 @@ pub(crate) async fn boot(fleet: &Fleet, host: HostId) {
     }
 }
 
-fn refuse(unit: &Unit, name: &str, verb: &str) -> Result<(), JobError> {
-    match unit.load {
-        Load::NotFound => Err(JobError {
-            text: format!("Failed to {verb} {name}: Unit {name} not found.\n"),
-            status: 5,
-        }),
-        Load::Masked => Err(JobError {
-            text: format!("Failed to {verb} {name}: Unit {name} is masked.\n"),
-            status: 1,
-        }),
-        Load::BadSetting => Err(JobError {
-            text: format!(
-                "Failed to {verb} {name}: Unit {name} has a bad unit file setting.\nSee system \
-                 logs and 'systemctl status {name}' for details.\n"
-            ),
-            status: 1,
-        }),
-        Load::Loaded => Ok(()),
-    }
-}
-
 impl Manager {
-    fn of(invocation: &Invocation) -> Self {
+    pub(super) fn of(invocation: &Invocation) -> Self {
         Self {
             fleet: invocation.fleet.clone(),
             host: invocation.host,
@@ -266,7 +124,7 @@ impl Manager {
     }
 
     /// Starts a unit after its dependencies. `depth` bounds the recursion in dependency cycles.
-    async fn start(&self, unit: &Unit, depth: usize) -> Result<(), JobError> {
+    pub(super) async fn start(&self, unit: &Unit, depth: usize) -> Result<(), JobError> {
         let name = unit.name.clone();
         if self.state(&name).is_active() || depth > 8 {
             return Ok(());
@@ -515,7 +373,7 @@ impl Manager {
     }
 
     /// Stops the units that require `unit`, and then `unit` itself.
-    async fn stop(&self, unit: &Unit) {
+    pub(super) async fn stop(&self, unit: &Unit) {
         let name = unit.name.clone();
         let dependants: Vec<String> = self.fleet.host(self.host, |host| {
             let needs = |other: &Unit| {

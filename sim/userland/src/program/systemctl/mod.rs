@@ -2,6 +2,7 @@
 
 mod control;
 mod daemon;
+mod jobs;
 mod list;
 mod show;
 
@@ -9,7 +10,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-pub(crate) use control::{boot, kill_engine, restart, start, stop};
+pub(crate) use control::{boot, kill_engine};
+pub(crate) use jobs::{restart, start, stop};
 
 use super::{Invocation, Program};
 use fleet::files::{Credentials, Follow};
@@ -249,8 +251,8 @@ async fn for_each(invocation: &mut Invocation, verb: &str, names: &[String]) -> 
         let ended = match verb {
             "start" => start(invocation, &name).await,
             "stop" => stop(invocation, &name).await,
-            "kill" => control::kill(invocation, &name).await,
-            "reload" | "reload-or-restart" => control::reload(invocation, &name, verb).await,
+            "kill" => jobs::kill(invocation, &name).await,
+            "reload" | "reload-or-restart" => jobs::reload(invocation, &name, verb).await,
             "try-restart" => match unit_is_active(invocation, &name) {
                 true => restart(invocation, &name).await,
                 false => Ok(()),
