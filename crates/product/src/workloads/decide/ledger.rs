@@ -145,7 +145,7 @@ impl Ledger {
             swarm_id: node.clone(),
             kubernetes_name: record.kubernetes_name.clone(),
         };
-        node_entry.has_change = record.change.is_some() && !record.is_unchanged;
+        node_entry.has_change = record.has_change();
         node_entry.record = record;
     }
 
@@ -220,6 +220,12 @@ impl Ledger {
 
     pub(crate) fn record_of(&self, node: &NodeId) -> Option<&Record> {
         Some(&self.nodes.get(node)?.record)
+    }
+
+    /// Returns the label from which a later run continues, or `None` if there is nothing to store.
+    pub(crate) fn label(&self, node: &NodeId) -> Option<String> {
+        let node_entry = self.nodes.get(node)?;
+        node_entry.record.label(node_entry.has_change)
     }
 
     pub(crate) fn node_ref(&self, node: &NodeId) -> NodeRef {

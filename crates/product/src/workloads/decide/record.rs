@@ -46,7 +46,7 @@ pub(crate) struct Record {
     pub(crate) has_unfinished_command: bool,
     /// Whether the node has not got `change`, because its drain is still running or was undone.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_unchanged: bool,
+    pub(super) is_unchanged: bool,
     /// The closed entries of services that have left the node after inconclusive failures, and are not
     /// proven. They are only a notice: no run waits for them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -140,12 +140,18 @@ impl Record {
         !self.workloads.is_empty() || self.is_partial || self.has_unfinished_command
     }
 
+    /// Returns whether the node had got the change when the record was stored.
+    pub(super) fn has_change(&self) -> bool {
+        self.change.is_some() && !self.is_unchanged
+    }
+
     /// Returns the value of the label, or `None` if there is nothing to store.
-    pub(crate) fn label(&self) -> Option<String> {
+    pub(super) fn label(&self, has_change: bool) -> Option<String> {
         if !self.is_open() && self.inconclusive.is_empty() {
             return None;
         }
         let mut record = self.clone();
+        record.is_unchanged = self.change.is_some() && !has_change;
         record.crashing = self.crashing.iter().take(MAX_CRASHING).cloned().collect();
         if record
             .earlier
@@ -190,7 +196,6 @@ impl Record {
             relapses.for_each(Relapse::clear);
             self.inconclusive.clear();
         }
-        self.is_unchanged = false;
         self.change = digest;
     }
 }
@@ -312,7 +317,7 @@ mod tests {
             {"looping":["2"],"may_finish":true,"must_last":true,"is_slow":true,"has_health_check":true}}}}"#;
 
     /// The keys that release 0.6.0 has added, for workloads that depend on each other.
-    const DEPENDENCY_KEYS: &str = r#"{"kubernetes_name":"w1","is_partial":false,"is_unchanged":true,"workloads":{
+    const DEPENDENCY_KEYS: &str = r#"{"kubernetes_name":"w1","is_partial":false,"change":"5d","is_unchanged":true,"workloads":{
         "service/db":{"name":"db","kind":"replicated","ready":1,"replicas":["t1"],"is_last":true},
         "service/web":{"name":"web","kind":"replicated","ready":2,"replicas":["t2"],
             "excuse":{"downtime":"n1","down":["db"]}}},
@@ -349,7 +354,8 @@ mod tests {
             (record, entries)
         };
         for stored in labels {
-            let label = Record::parse(&stored).label().unwrap();
+            let record = Record::parse(&stored);
+            let label = record.label(record.has_change()).unwrap();
 
             assert_eq!(content(&label), content(&stored));
         }
@@ -360,7 +366,7 @@ mod tests {
         for text in ["", "true", "{}", &STORED[..99]] {
             let record = Record::parse(text);
 
-            assert!(record.is_partial && record.label().is_some(), "{text}");
+            assert!(record.is_partial && record.label(true).is_some(), "{text}");
         }
     }
 
@@ -374,7 +380,7 @@ mod tests {
             });
         }
 
-        let label = record.label().unwrap();
+        let label = record.label(true).unwrap();
 
         let read = Record::parse(&label);
         assert!(label.len() <= MAX_SIZE && read.is_partial && read.workloads.len() > 110);

@@ -249,7 +249,6 @@ impl Ledger {
     pub(crate) fn release(&mut self, node: &NodeId) {
         self.statuses.release(node);
         if let Some(node_entry) = self.nodes.get_mut(node) {
-            node_entry.record.is_unchanged = !node_entry.has_change;
             for key in node_entry.undrained.take().unwrap_or_default() {
                 if let Some(entry) = node_entry.close(&key) {
                     self.stopped.retain(|task| !entry.replicas.contains(task));
@@ -300,10 +299,6 @@ impl NodeEntry {
         if entries.all(|one| one.failures() == 0) {
             self.has_change &= self.record.change == down.change;
             self.record.change.clone_from(&down.change);
-        }
-        // If the run is killed during the drain, the next one must not take the node for a changed one.
-        if down.interruption == Interruption::Drain {
-            self.record.is_unchanged = !self.has_change;
         }
     }
 }

@@ -125,11 +125,12 @@ impl Admission<ClusterDomain> for Downtime {
         if changes_host {
             self.request.state.ledger().begin_change(&self.request.id);
         }
-        if changes_host || step.has(Effect::RestartsMke) {
+        let is_change = changes_host || step.has(Effect::RestartsMke);
+        if is_change {
             self.stage = Stage::Changed;
             self.request.state.ledger().mark_changed(&self.request.id);
         }
-        if changes_host || step.has(Effect::Drains) {
+        if is_change || step.has(Effect::Drains) {
             self.save(cx).await?;
         }
         Ok(())

@@ -145,7 +145,7 @@ impl State {
             return Ok(());
         };
         let mut stored = stored.lock().await;
-        let label = self.ledger().record_of(node).and_then(Record::label);
+        let label = self.ledger().label(node);
         if *stored != label && !self.session().is_read_only {
             let change = Change::Label([(LABEL_DOWNTIME.to_owned(), label.clone())].into());
             nodes::change(cx, host, node.as_ref(), &cx.run.manager(manager)?, &change).await?;

@@ -264,8 +264,9 @@ impl Trial {
 
     /// Ends the run, and starts another one from the labels.
     fn restart(&mut self) {
-        for (node, node_entry) in std::mem::take(&mut self.ledger).nodes {
-            if let Some(label) = node_entry.record.label() {
+        let ended = std::mem::take(&mut self.ledger);
+        for node in ended.watched() {
+            if let Some(label) = ended.label(&node) {
                 self.ledger.adopt(&node, Record::parse(&label));
             }
         }

@@ -208,6 +208,28 @@ fn a_record_of_release_0_4_0_keeps_protecting() {
     );
 }
 
+#[test]
+fn a_run_that_ends_before_the_change_leaves_its_node_unchanged() {
+    let node = NodeId::new("w1");
+    for interruption in [Interruption::Drain, Interruption::Eviction] {
+        for is_changed in [false, true] {
+            let mut trial = Trial::new(Kind::Replicated, restarting("any"));
+            trial.interruption = interruption;
+            trial
+                .admit("w1", "bad", HEALTHY, AdmissionScope::Nothing)
+                .unwrap();
+            trial.ledger.open_record(&node);
+            if is_changed {
+                trial.ledger.mark_changed(&node);
+            }
+
+            trial.restart();
+
+            assert_eq!(trial.ledger.has_change(&node), is_changed);
+        }
+    }
+}
+
 proptest! {
     /// Each step ends the task of the first slot, and starts another one. The swarm keeps four ended tasks.
     #[test]
