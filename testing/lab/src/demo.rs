@@ -27,13 +27,16 @@ const PORT: u16 = 80;
 /// Timeout for each command.
 const DEADLINE: Duration = Duration::from_secs(1200);
 
-/// Runs the commands of the demo, and returns what the client saw during the reboots.
-pub(crate) async fn run(lab: &mut Lab) -> Result<Traffic> {
+/// Starts the hosts, and writes their configuration.
+pub(crate) async fn prepare(lab: &mut Lab) -> Result<()> {
     let names = HOSTS.iter().map(|name| name.parse());
     let names = names.collect::<Result<Vec<Name>>>()?;
     lab.add_hosts(&names, FLAVOUR).await?;
-    write(&lab.dir().join("launchpad.yaml"), CONFIG)?;
+    write(&lab.dir().join("launchpad.yaml"), CONFIG)
+}
 
+/// Runs the commands of the demo, and returns what the client saw during the reboots.
+pub(crate) async fn run(lab: &Lab) -> Result<Traffic> {
     comment("The hosts are containers with a minimal Debian 12, and have no Docker yet.");
     type_command(lab, "cat launchpad.yaml").await?;
     comment("Install Debian's docker.io, and form a swarm.");

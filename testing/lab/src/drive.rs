@@ -146,15 +146,18 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
             let systems = Flavour::systems([demo::FLAVOUR]);
             let work = async {
                 progress.say("preparing three Debian hosts; the first run builds their image");
-                let (mut lab, _dir) = fresh(&paths, &systems, progress, keep).await?;
-                demo::run(&mut lab).await
+                let (mut lab, dir) = fresh(&paths, &systems, progress, keep).await?;
+                demo::prepare(&mut lab).await?;
+                Ok((lab, dir))
             };
+            let (lab, _dir) = until_signal(&paths, progress, work, After::RemoveIfFailed).await?;
             let after = if keep { After::Keep } else { After::Remove };
-            let result = until_signal(&paths, progress, work, after).await;
+            let traffic = until_signal(&paths, progress, demo::run(&lab), after).await;
+            let status = traffic.map(|traffic| demo::report(&traffic));
             if keep {
-                demo::say_how_to_continue(&paths, &standing(&paths));
+                demo::say_how_to_continue(&paths, lab.dir());
             }
-            Ok(demo::report(&result?))
+            status
         }
         Command::Faults { faults, launchpad } => {
             let faults = case::select_faults(&faults)?;
