@@ -290,17 +290,22 @@ impl Lab {
     }
 }
 
-/// Thaws containers that a test case has paused inside a host. Frozen processes cannot be killed, and would
-/// prevent the removal of the host. Errors are ignored.
+/// Thaws the lab's containers, and those that a test case has paused inside them. Frozen processes cannot be killed,
+/// and would prevent the removal of the host. Errors are ignored.
 async fn thaw() {
     let script = r#"
-        find /sys/fs/cgroup -path '*docker*' -name freezer.state 2>/dev/null |
-            while read -r state; do grep -q FROZEN "$state" && echo THAWED >"$state"; done
-        find /sys/fs/cgroup -path '*docker*' -name cgroup.freeze 2>/dev/null |
-            while read -r state; do grep -q 1 "$state" && echo 0 >"$state"; done
-        true
+        ids=$(docker ps --quiet --filter "label=$1")
+        [ -n "$ids" ] || exit 0
+        find /sys/fs/cgroup -name freezer.state -o -name cgroup.freeze | grep -F "$ids" | while read -r state; do
+            read -r value <"$state" || continue
+            case $value in
+                FROZEN) echo THAWED >"$state" ;;
+                1) echo 0 >"$state" ;;
+            esac
+        done
     "#;
-    let _ = Cmd::new("sh").args(["-c", script]).finish().await;
+    let shell = Cmd::new("sh").args(["-c", script, "sh", PREFIX]);
+    let _ = shell.finish().await;
 }
 
 /// Removes a network, including the stale endpoints of killed containers.
