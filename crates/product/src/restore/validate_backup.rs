@@ -95,12 +95,13 @@ pub(super) fn origin(hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding> 
         let hint = "its content replaces that of this cluster";
         return Some(CheckId::ForeignBackup.warning(None, message, hint));
     }
-    let impossible = cluster.has_swarm().then_some("--swarm");
-    let restore = repeated(hosts, backup, &[ALLOW_FOREIGN], impossible.as_slice());
-    let hint = format!(
-        "check the name of the backup, and the addresses in `spec.hosts`. To restore it here anyway, run \
-         `{restore}`"
-    );
+    let mut hint = "check the name of the backup, and the addresses in `spec.hosts`".to_owned();
+    // An existing swarm is never replaced, so only MKE could be restored into it.
+    if config.mke.is_some() || !cluster.has_swarm() {
+        let impossible = cluster.has_swarm().then_some("--swarm");
+        let restore = repeated(hosts, backup, &[ALLOW_FOREIGN], impossible.as_slice());
+        hint += &format!(". To restore it here anyway, run `{restore}`");
+    }
     Some(CheckId::ForeignBackup.error(None, message, hint))
 }
 

@@ -94,6 +94,21 @@ async fn an_existing_swarm_is_never_replaced_and_a_lost_one_not_by_accident() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_hint_after_a_mistaken_apply_leads_to_the_backup() {
+    let (site, backup) = lost(installed(&["m1"], &[]).await).await;
+    backup.expect(&site, "apply", 0).await;
+    let restore = backup.restore("--yes");
+
+    let refused = site.expect(&restore, 1).await;
+    site.expect("reset --force", 0).await;
+    site.expect(&restore, 0).await;
+
+    assert_has(&refused.stderr, "dissolve the swarm with `reset`");
+    assert!(!refused.stderr.contains("--allow-foreign"));
+    site.on("m1", HAS_ALL).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_newer_engine_is_accepted_and_an_older_one_needs_an_override() {
     for (old, new) in [("debian-12", "debian-13"), ("debian-13", "debian-12")] {
         let site = bare(old, &["m1"], &[]);
