@@ -56,6 +56,9 @@ async fn fail_health_check(test: &mut TestContext) -> Result<()> {
 }
 
 async fn gather_without_drain(test: &mut TestContext) -> Result<()> {
+    // After three missed heartbeats, the replica would leave a slowly restarting engine without testing its change.
+    let patient = "docker swarm update --dispatcher-heartbeat 20s";
+    test.lab.host("m1")?.sh(patient).await?;
     deploy(test, "", &format!("{WORKS} || exit 1; {SERVE}"), 2).await?;
     let path = with_limit(test, 900)?;
     insist(test, &["apply", "-c", &path, TIMEOUT]).await?;
