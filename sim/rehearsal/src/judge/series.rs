@@ -184,11 +184,14 @@ impl Series {
                 harm.untested
                     .retain(|host| !now.ready.contains(host) && !now.failures.contains_key(host));
             }
-            let mut causes = harm.failing(now).chain(&harm.earlier);
-            if ending == Ending::Done
-                && !run.workloads.is_overridden(name)
-                && let Some(host) = causes.find(|host| selected.contains(*host))
-            {
+            if ending != Ending::Done || run.workloads.is_overridden(name) {
+                continue;
+            }
+            if let Some(host) = harm.failing(now).find(|host| selected.contains(*host)) {
+                broken.push(format!(
+                    "the run has succeeded, but `{name}` fails on {host}"
+                ));
+            } else if let Some(host) = harm.earlier.intersection(selected).next() {
                 broken.push(format!("the run has succeeded, but `{name}` has not recovered from the downtime of {host}"));
             }
         }

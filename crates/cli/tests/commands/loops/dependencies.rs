@@ -207,7 +207,7 @@ impl Trial {
         let mut pattern = "^a drain left `tidy`".to_owned();
         if !self.is_harmless && self.stack.crashes_late {
             // A replica that crashes late can pass for a working one.
-            pattern += r"|^a drain left `(api|default/api-api)`|^the run has succeeded, but `(api|default/api-api)` has \d";
+            pattern += r"|^a drain left `(api|default/api-api)`|^the run has succeeded, but `(api|default/api-api)` has (\d|not recovered)";
         }
         Regex::new(&pattern).unwrap()
     }

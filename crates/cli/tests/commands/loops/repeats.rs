@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
+use regex::Regex;
 
 use crate::harness::trace::{Series, Signals, Trace, block_on_simulated};
 use crate::loops::trial::{TRIES, check_run, must_succeed};
@@ -165,8 +166,10 @@ impl Trial {
             Change::Failing => self.command(&site, "{}", "false"),
             Change::Scripted => self.command(&site, "{}", script(&site, BREAKING_COMMAND).await),
         };
-        let series = Series::new(&site.fleet, config);
+        let mut series = Series::new(&site.fleet, config);
+        series.limit = self.expected_violations(None);
         runs.push(series.run(&words, self.signals()).await?);
+        series.limit = self.expected_violations(runs.first());
         // Whether the operator has stopped the last replicas by deploying again.
         let mut is_own_fault = false;
         for action in &self.actions {
@@ -233,10 +236,30 @@ impl Trial {
         (site.config(), words)
     }
 
+    fn crashes_late(&self) -> bool {
+        self.change == Change::Breaking && self.workload.failure == Failure::LateCrash
+    }
+
+    /// Returns the violations that the manual's limits explain, for the runs after `first`.
+    fn expected_violations(&self, first: Option<&Trace>) -> Option<Regex> {
+        let mut patterns = Vec::new();
+        if self.crashes_late() {
+            // A replica that crashes late can pass for a working one.
+            patterns.push("^a drain left `fragile`".to_owned());
+        }
+        // The next run does not know what a drain that was cut short has stopped, so it tests one replica again.
+        let cut_short = Regex::new(r"(\w+): still running after .*: drain the node").unwrap();
+        if self.workload.shape == Shape::Replicated
+            && let Some(found) = first.and_then(|ran| cut_short.captures(&ran.printed))
+        {
+            let host = &found[1];
+            patterns.push(format!("^`fragile` loses its replica on {host}, although"));
+        }
+        (!patterns.is_empty()).then(|| Regex::new(&patterns.join("|")).unwrap())
+    }
+
     /// Accepts the loss of all replicas only if no run could see it coming, and one has reported it.
     fn check_unpreventable(&self, runs: &[Trace]) -> Result<(), String> {
-        let is_late =
-            self.change == Change::Breaking && self.workload.failure == Failure::LateCrash;
         let is_outage = |risk: &serde_json::Value| {
             risk["id"] == "outage" && risk["workload"].to_string().contains("fragile")
         };
@@ -247,7 +270,7 @@ impl Trial {
                 .is_some_and(|risks| risks.iter().any(is_outage))
         });
         let is_undrained = [RESTART, SKIPPING, IN_PAIRS].contains(&self.rollout);
-        if !(is_late || is_announced && is_undrained) {
+        if !(self.crashes_late() || is_announced && is_undrained) {
             return Err("no replica of `fragile` is left".to_owned());
         }
         let is_named = events().any(|event| {
@@ -269,8 +292,20 @@ impl Trial {
             CURING_COMMAND
         };
         let (config, words) = self.command(site, "{}", command);
-        let series = Series::new(&site.fleet, config);
+        let mut series = Series::new(&site.fleet, config);
+        series.limit = self.expected_violations(None);
+        let broken = || {
+            let hosts = site.hosts.keys();
+            Vec::from_iter(hosts.filter(|name| is_broken(&site.fleet, site.id(name))))
+        };
+        let broken_before = broken().len();
         let mut ran = series.run(&words, None).await?;
+        // A replica can use up the timeout of a repaired host on one that is still broken.
+        if ran.printed.contains("have not returned after")
+            && (1..broken_before).contains(&broken().len())
+        {
+            ran = series.repeat(&ran, &words).await?;
+        }
         // The cure must not exceed the limit on unavailable hosts by itself.
         if let Some((_, rest)) = ran.printed.split_once("complete the pending hooks with `") {
             must_succeed(&series.paste(rest.split('`').next().unwrap()).await?)?;
@@ -278,11 +313,7 @@ impl Trial {
         }
         check_run(&site.fleet, &ran)?;
         must_succeed(&ran)?;
-        if let Some(name) = site
-            .hosts
-            .keys()
-            .find(|name| is_broken(&site.fleet, site.id(name)))
-        {
+        if let Some(name) = broken().first() {
             return Err(format!("{name} is still broken\n{}", ran.printed));
         }
         settle().await;
