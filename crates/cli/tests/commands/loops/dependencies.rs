@@ -183,8 +183,10 @@ impl Trial {
                 break;
             }
         }
-        // The kubelet waits up to five minutes before it restarts a container.
-        tokio::time::sleep(Duration::from_mins(5)).await;
+        // The kubelet waits up to five minutes before it restarts a container, and `web` needs `api` first.
+        for _ in self.stack.clients() {
+            tokio::time::sleep(Duration::from_mins(5)).await;
+        }
         settle().await;
         if !self.is_harmless && last.status != 0 {
             let status = site.run(&["status"], None).await?.printed;
@@ -253,7 +255,7 @@ impl Trial {
                 ));
             }
         }
-        let failures = history.failures(site).into_iter().flatten();
+        let failures = history.failures(site, self.is_split).into_iter().flatten();
         let during: BTreeSet<_> = failures
             .filter_map(|at| history.maintained_at(at))
             .collect();
@@ -346,7 +348,11 @@ impl Trial {
         let starts = || further.iter().map(|worker| history.downtimes[*worker].0);
         let is_between = |at: &Duration| starts().min() < Some(*at) && Some(*at) < starts().max();
         let was_tested = self.rollout == Rollout::Restart
-            || history.failures(site).iter().flatten().any(is_between);
+            || history
+                .failures(site, self.is_split)
+                .iter()
+                .flatten()
+                .any(is_between);
         if further.len() > 1 && was_tested || !further.iter().all(follows_outage) {
             return Err(format!(
                 "the change has reached {further:?} after `api` had failed"
@@ -380,7 +386,7 @@ impl Trial {
     /// Returns the workers that have got the change, although the service `api` had already failed twice on a
     /// broken one when their downtime began. Pods stay on their node, so the judge covers them.
     fn further_hosts(&self, site: &Site, history: &History) -> Vec<&'static str> {
-        let failures = history.failures(site);
+        let failures = history.failures(site, self.is_split);
         let Some(&evidence) = failures.iter().filter_map(|times| times.get(1)).min() else {
             return Vec::new();
         };

@@ -48,19 +48,22 @@ impl History {
         history
     }
 
-    /// Returns the times at which the service `api` has failed on each broken host.
-    pub(super) fn failures(&self, site: &Site) -> Vec<Vec<Duration>> {
+    /// Returns the times at which the service `api` has failed on each broken host. If each host has a run of its own,
+    /// later runs know only the hosts on which that one has seen a failure.
+    pub(super) fn failures(&self, site: &Site, is_split: bool) -> Vec<Vec<Duration>> {
         let on_host = |(worker, since): (&&str, &Duration)| {
-            site.fleet.world(|world| {
+            let times: Vec<_> = site.fleet.world(|world| {
                 let all = world.engine(site.id(worker)).failures.get("api");
                 all.into_iter()
                     .flatten()
                     .copied()
                     .filter(|at| at >= since)
                     .collect()
-            })
+            });
+            let is_known = !is_split || self.maintained_at(*times.first()?) == Some(*worker);
+            is_known.then_some(times)
         };
-        self.broken.iter().map(on_host).collect()
+        self.broken.iter().filter_map(on_host).collect()
     }
 
     /// Returns the worker whose maintenance was the last to begin before `time`.
