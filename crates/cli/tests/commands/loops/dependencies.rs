@@ -154,7 +154,7 @@ impl Trial {
     async fn play(&self) -> Result<Outcome, String> {
         let site = Site::installed_as(self.kind, self.hosts, &[], &[]).await;
         self.stack.deploy(&site).await;
-        let history = History::follow(site.clone(), self.stack.clone());
+        let history = History::follow(site.clone(), self.stack.clone(), self.is_split);
         let mut series = Series::new(&site.fleet, self.config(&site));
         series.limit = Some(self.expected_violations());
         let selections = if self.is_split {
@@ -255,7 +255,7 @@ impl Trial {
                 ));
             }
         }
-        let failures = history.failures(site, self.is_split).into_iter().flatten();
+        let failures = history.failures(site).into_iter().flatten();
         let during: BTreeSet<_> = failures
             .filter_map(|at| history.maintained_at(at))
             .collect();
@@ -348,11 +348,7 @@ impl Trial {
         let starts = || further.iter().map(|worker| history.downtimes[*worker].0);
         let is_between = |at: &Duration| starts().min() < Some(*at) && Some(*at) < starts().max();
         let was_tested = self.rollout == Rollout::Restart
-            || history
-                .failures(site, self.is_split)
-                .iter()
-                .flatten()
-                .any(is_between);
+            || history.failures(site).iter().flatten().any(is_between);
         if further.len() > 1 && was_tested || !further.iter().all(follows_outage) {
             return Err(format!(
                 "the change has reached {further:?} after `api` had failed"
@@ -386,7 +382,7 @@ impl Trial {
     /// Returns the workers that have got the change, although the service `api` had already failed twice on a
     /// broken one when their downtime began. Pods stay on their node, so the judge covers them.
     fn further_hosts(&self, site: &Site, history: &History) -> Vec<&'static str> {
-        let failures = history.failures(site, self.is_split);
+        let failures = history.failures(site);
         let Some(&evidence) = failures.iter().filter_map(|times| times.get(1)).min() else {
             return Vec::new();
         };

@@ -23,6 +23,8 @@ pub(super) struct History {
     pub(super) first_outage: Option<Duration>,
     /// How long drains have left each client without a replica, while its dependency was up.
     pub(super) drained_for: BTreeMap<&'static str, Duration>,
+    /// Whether each worker gets a run of its own.
+    is_split: bool,
     /// The workers of `api` when it was last complete.
     holders: Vec<String>,
     /// The clients whose dependency is down.
@@ -35,8 +37,11 @@ pub(super) struct History {
 
 impl History {
     /// Returns a history that keeps growing.
-    pub(super) fn follow(site: Site, stack: Stack) -> Arc<Mutex<Self>> {
-        let history = Arc::new(Mutex::new(Self::default()));
+    pub(super) fn follow(site: Site, stack: Stack, is_split: bool) -> Arc<Mutex<Self>> {
+        let history = Arc::new(Mutex::new(Self {
+            is_split,
+            ..Self::default()
+        }));
         let shared = Arc::clone(&history);
         tokio::spawn(async move {
             loop {
@@ -50,7 +55,7 @@ impl History {
 
     /// Returns the times at which the service `api` has failed on each broken host. If each host has a run of its own,
     /// later runs know only the hosts on which that one has seen a failure.
-    pub(super) fn failures(&self, site: &Site, is_split: bool) -> Vec<Vec<Duration>> {
+    pub(super) fn failures(&self, site: &Site) -> Vec<Vec<Duration>> {
         let on_host = |(worker, since): (&&str, &Duration)| {
             let times: Vec<_> = site.fleet.world(|world| {
                 let all = world.engine(site.id(worker)).failures.get("api");
@@ -60,7 +65,7 @@ impl History {
                     .filter(|at| at >= since)
                     .collect()
             });
-            let is_known = !is_split || self.maintained_at(*times.first()?) == Some(*worker);
+            let is_known = !self.is_split || self.maintained_at(*times.first()?) == Some(*worker);
             is_known.then_some(times)
         };
         self.broken.iter().filter_map(on_host).collect()
