@@ -216,6 +216,11 @@ impl Ledger {
         if excuse.is_none() {
             self.withdraw_proof(&key, exit);
         }
+        let current = self.statuses.downtimes().find(|down| down.stops(&key));
+        let downtime = match &excuse {
+            Some(excuse) => Some(excuse.downtime.clone()),
+            None => current.map(|down| down.id().clone()),
+        };
         let agents = self.nodes[node].starting_agents();
         let Some(entry) = self.reopen(node, now) else {
             return;
@@ -238,6 +243,9 @@ impl Ledger {
         });
         if baseline.must_last {
             self.stopped.insert(exit.attempt.clone());
+        }
+        if let Some(downtime) = downtime {
+            self.repeat_doubts(node, &key, &downtime);
         }
     }
 

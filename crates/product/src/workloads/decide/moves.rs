@@ -113,33 +113,44 @@ impl Moves {
         } else {
             GRACE
         };
-        if !self.has_stalled(ledger, &late, grace, time) && !is_over {
-            return Progress::Waiting(late.into_values().flatten().collect());
-        }
+        let has_failed = self.has_stalled(ledger, evidence, &late, grace, time) || is_over;
         for (id, findings) in &mut late {
-            if let Some(shortfall) = ledger
-                .seen(id, evidence)
-                .and_then(|now| ledger.describe_excuse(&id.0, now))
+            // A complete service lacks nothing but its proof.
+            let is_complete = findings.iter().all(|(_, one)| one.verdict.is_closed());
+            if (has_failed || is_complete)
+                && let Some(shortfall) = ledger
+                    .seen(id, evidence)
+                    .and_then(|now| ledger.describe_excuse(&id.0, now))
             {
                 findings
                     .iter_mut()
                     .for_each(|(_, one)| one.shortfall = shortfall.clone());
             }
         }
-        Progress::Failed(late.into_values().flatten().collect())
+        let findings = late.into_values().flatten().collect();
+        if has_failed {
+            Progress::Failed(findings)
+        } else {
+            Progress::Waiting(findings)
+        }
     }
 
     /// Returns whether all late workloads fail, and have had their time. Inconclusive failures get `grace`.
     fn has_stalled(
         &mut self,
         ledger: &Ledger,
+        evidence: &dyn Evidence,
         late: &BTreeMap<EntryId, Findings>,
         grace: Duration,
         time: Instant,
     ) -> bool {
-        let all_fail = late
-            .keys()
-            .all(|id| ledger.is_excused(id) || ledger.fails_conclusively(id));
+        let all_fail = late.keys().all(|id| {
+            ledger.is_excused(id)
+                || ledger.fails_conclusively(id)
+                || ledger
+                    .seen(id, evidence)
+                    .is_some_and(|now| ledger.trust(now) == Trust::DoubtedTwice)
+        });
         let elsewhere = ledger.select(|node, _, entry| {
             entry.is_last && node != self.down.id() && ledger.is_in_downtime(node)
         });
@@ -259,12 +270,14 @@ impl Ledger {
 
     /// Describes a workload that has left `node`, if only inconclusive failures have followed.
     pub(crate) fn describe_excuse(&self, node: &NodeId, now: &Workload) -> Option<Shortfall> {
-        let excuse = self.entry(node, &now.key())?.excuse.as_ref()?;
-        if self.fails_conclusively(&(node.clone(), now.key())) {
+        let excuse = self.entry(node, &now.key())?.excuse.as_ref();
+        let is_doubted = excuse.is_some() || self.trust(now) == Trust::DoubtedTwice;
+        if !is_doubted || self.fails_conclusively(&(node.clone(), now.key())) {
             return None;
         }
         let mut doubt = self.describe_doubts(&self.doubts(now));
-        doubt.missed.extend(excuse.down.iter().map(String::as_str));
+        let missed = excuse.into_iter().flat_map(|one| &one.down);
+        doubt.missed.extend(missed.map(String::as_str));
         let exits = now
             .slots
             .values()

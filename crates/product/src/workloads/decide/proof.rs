@@ -137,6 +137,29 @@ impl Ledger {
         }
     }
 
+    /// Adds a downtime to the doubts that a working replica on `node` would have cleared, because one has failed
+    /// there instead. Once the swarm has seen five failures on a node, it may try that node only once more.
+    pub(super) fn repeat_doubts(&mut self, node: &NodeId, key: &WorkloadKey, downtime: &NodeId) {
+        let own = &self.nodes[node];
+        let tested = self
+            .nodes
+            .values()
+            .filter(|doubted| doubted.id() == node || own.has_change_of(doubted));
+        let tested = BTreeSet::from_iter(tested.map(|doubted| doubted.id().clone()));
+        for (_, NodeEntry { record, .. }) in
+            self.nodes.iter_mut().filter(|(id, _)| tested.contains(id))
+        {
+            for entries in [&mut record.workloads, &mut record.inconclusive] {
+                if let Some(entry) = entries.get_mut(key)
+                    && entry.is_in_doubt()
+                    && let Some(relapse) = &mut entry.relapse
+                {
+                    relapse.downtimes.insert(downtime.clone());
+                }
+            }
+        }
+    }
+
     /// Forgets the inconclusive entries that no longer matter. If a constraint now excludes the node, no test
     /// could place a replica there.
     pub(crate) fn drop_needless_doubts(&mut self, services: &Workloads, run: &Run) {
@@ -293,19 +316,25 @@ impl Ledger {
         else {
             return false;
         };
-        let is_alike =
-            own.has_change && (own.record.change == doubted.record.change || !doubted.has_change);
         // A task can survive a command of `roll`. A node with an inconclusive entry had none left.
         let is_new = own.record.inconclusive.contains_key(&now.key())
             || own
                 .old_attempts
                 .as_ref()
                 .is_some_and(|old| !old.contains(task));
-        !self.statuses.is_away(own.id()) && (own.id() == doubted.id() || is_alike && is_new)
+        !self.statuses.is_away(own.id())
+            && (own.id() == doubted.id() || own.has_change_of(doubted) && is_new)
     }
 }
 
-/// Returns the nodes whose downtimes have made the failures inconclusive.
+impl NodeEntry {
+    /// Returns whether this node has the change of `doubted`. If that one is not known, any change counts.
+    fn has_change_of(&self, doubted: &Self) -> bool {
+        self.has_change && (self.record.change == doubted.record.change || !doubted.has_change)
+    }
+}
+
+/// Returns the nodes during whose downtimes the inconclusive failures have occurred.
 pub(super) fn downtimes<'a>(doubts: &Doubts<'a>) -> BTreeSet<&'a NodeId> {
     let relapses = doubts.iter().flat_map(|(_, entry)| &entry.relapse);
     relapses.flat_map(|one| &one.downtimes).collect()

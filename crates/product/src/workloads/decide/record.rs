@@ -96,7 +96,7 @@ pub(crate) struct Relapse {
     pub(crate) attempts: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
-    /// The nodes whose downtimes may explain failures.
+    /// The nodes whose downtimes may explain failures, and those during whose downtimes a later test has failed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) downtimes: BTreeSet<NodeId>,
     /// The first attempts that those downtimes do not explain. Unused if there are no such downtimes.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::workloads::decide::moves::{Moves, Progress};
+use crate::workloads::decide::proof::Trust;
 use crate::workloads::decide::shortfall::{Doubt, failure};
 
 const BEFORE: &str = "db=w1+x; w1+a, w2+b, w3+c";
@@ -75,6 +76,33 @@ fn a_proof_that_fails_is_withdrawn() {
     run.observe("db=w1+y; w3+i w2!g, w3+j w2!h, w3+c");
 
     assert!(run.ledger.has_doubts());
+}
+
+#[test]
+fn one_failure_with_the_same_change_during_another_downtime_is_a_second_doubt() {
+    use Trust::*;
+    #[rustfmt::skip]
+    let cases = [
+        ("on the same node", None, "w2+h w1!g", DoubtedTwice),
+        ("with the same change", Some("bad"), "w2+h w4!g", DoubtedTwice),
+        ("with another change", Some("other"), "w2+h w4!g", DoubtedOnce),
+        ("on an unchanged node", None, "w2+h w4!g", DoubtedOnce),
+        ("followed by a proof", None, "w1+h w1!g", Trusted),
+    ];
+    for (name, change_of_w4, replica, expected) in cases {
+        let mut run = in_doubt();
+        if let Some(digest) = change_of_w4 {
+            run.change("w4", digest, MOVED);
+        }
+        run.take_down("w3", "bad", MOVED);
+        let now = format!("db=w1+y; w2+f, w2+b, {replica}");
+
+        hold(&mut run, &now, 60);
+        run.restart();
+
+        let services = run.observe(&now);
+        assert_eq!(run.ledger.trust(&services[&web()]), expected, "{name}");
+    }
 }
 
 #[test]
@@ -191,6 +219,29 @@ fn a_drain_stops_waiting_for_the_client_of_a_pinned_database_only_with_a_safe_pl
         judge(now, 5);
 
         assert_eq!(judge(now, seconds), expected, "{now} after {seconds} s");
+    }
+}
+
+#[test]
+fn a_drain_fails_after_a_second_doubt_although_the_service_is_complete() {
+    let mut run = in_doubt();
+    run.ledger.timeout = Duration::from_mins(10);
+    run.take_down("w3", "bad", MOVED);
+    let mut moves = Moves::begin(&run.ledger, &NodeId::new("w3"), run.time).unwrap();
+
+    let progress = [0, 60, 120].map(|seconds| {
+        run.time += Duration::from_secs(seconds);
+        let seen = run.observe("db=w1+y; w2+f, w2+b, w2+h w1!g");
+        let evidence = Observation(Ok(seen.clone()));
+        moves.judge(&mut run.ledger, &evidence, &seen, run.time)
+    });
+
+    let [_, Progress::Waiting(waiting), Progress::Failed(failed)] = progress else {
+        panic!("the drain must wait for a proof, and then fail");
+    };
+    for findings in [waiting, failed] {
+        let text = &findings[0].1.shortfall.text;
+        assert!(text.starts_with("launchpad cannot tell"), "{text}");
     }
 }
 
