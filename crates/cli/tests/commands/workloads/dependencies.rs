@@ -177,6 +177,20 @@ async fn failures_during_two_downtimes_fail_the_run_until_the_change_is_reverted
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_restart_finishes_although_the_swarm_avoids_two_of_three_workers() {
+    let mut stack = Stack::pinned("w1", &THREE[1..]);
+    // This is long enough for five failures on each of w1 and w2.
+    stack.database.starts_in = Duration::from_secs(69);
+    let mut site = with_stack(THREE, stack).await;
+    site.edits.push(HARMLESS);
+
+    let ran = site.expect("apply", 0).await;
+
+    let turn = |host| ran.stderr.find(&format!("{host}: going out")).unwrap();
+    assert!(turn("w3") < turn("w2"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
 async fn with_drains_two_workers_finish_wherever_the_database_is() {
     for worker in ["w1", "w2"] {
         let site = with_stack(TWO, Stack::pinned(worker, &TWO[1..])).await;

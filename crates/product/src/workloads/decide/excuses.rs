@@ -52,6 +52,10 @@ impl Ledger {
         let excuse = ongoing.or_else(|| self.outage_besides(key, time))?;
         self.excused.insert(key.clone());
         let node = NodeId::new(&exit.node);
+        *self
+            .excused_exits
+            .entry((node.clone(), key.clone()))
+            .or_default() += 1;
         for (id, NodeEntry { record, .. }) in &mut self.nodes {
             if let Some(entry) = record.workloads.get_mut(key) {
                 entry.excuse = Some(excuse.clone());

@@ -40,6 +40,8 @@ pub(crate) struct Ledger {
     pub(super) counted: BTreeMap<String, BTreeSet<String>>,
     /// The workloads that have had inconclusive failures, on any node.
     pub(super) excused: BTreeSet<WorkloadKey>,
+    /// How many of those failures this run has seen on each node, changed or not.
+    pub(super) excused_exits: BTreeMap<EntryId, usize>,
     /// The nodes on which each standalone container was seen.
     pub(super) containers: BTreeMap<WorkloadKey, BTreeSet<NodeId>>,
     /// See [`Record::crashing`].

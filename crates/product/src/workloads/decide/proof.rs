@@ -20,6 +20,9 @@ use crate::workloads::model::{Exit, Presence, Slot, Workload, Workloads};
 /// dependency, so their lifetime does not show when the change would have made them crash.
 pub(super) const MIN_PROOF: Duration = Duration::from_secs(60);
 
+/// After so many failures of a service on a node, the swarm prefers other nodes (swarmkit's `maxFailures`).
+const AVOIDED_AFTER: usize = 5;
+
 pub(crate) const FAILED_TWICE: &str = "replicas have failed during the maintenance of two hosts";
 
 /// The entries of one workload that need a proof, each with its node.
@@ -229,8 +232,10 @@ impl Ledger {
     pub(crate) fn next_test(&self, services: &Workloads) -> Option<&NodeId> {
         self.unproven(services).find_map(|(now, doubts)| {
             let missed = missed(&doubts);
-            // A second outage would make this test inconclusive, too.
-            let outages = |node: &&NodeId| {
+            let drawbacks = |node: &&NodeId| {
+                // The replicas would leave a node that the swarm avoids, and gather on an unchanged one.
+                let exits = self.excused_exits.get(&((*node).clone(), now.key()));
+                // A second outage would make this test inconclusive, too.
                 let mut stopped = services.values().filter(|one| {
                     !one.is_vendor && one.id != now.id && one.ready.keys().eq([node.as_ref()])
                 });
@@ -238,6 +243,7 @@ impl Ledger {
                     stopped
                         .clone()
                         .any(|one| missed.contains(one.name.as_str())),
+                    exits.is_some_and(|count| *count >= AVOIDED_AFTER),
                     stopped.next().is_some(),
                 )
             };
@@ -251,7 +257,7 @@ impl Ledger {
                     && is_worker(node)
                     && now.ready.contains_key(node.as_ref())
             });
-            upcoming.map(|(node, _)| node).min_by_key(outages)
+            upcoming.map(|(node, _)| node).min_by_key(drawbacks)
         })
     }
 
