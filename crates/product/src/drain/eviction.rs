@@ -61,6 +61,7 @@ impl<'a> Eviction<'a> {
         let mut pods = self.kubernetes.pods(&node).await?;
         // If the node comes back, pods without a controller restart there.
         pods.retain(|pod| pod.controller().is_some() || self.scope == DrainScope::Removal);
+        pods.retain(|pod| self.pace.includes(pod));
         let is_first = self.due.get().is_none();
         let due = self.due.get_or_init(|| {
             for loss in losses(&pods) {

@@ -4,7 +4,7 @@
 //! The [`return_nodes`] phase recovers nodes that an interrupted run left drained. `checks` and
 //! `preflight` find problems before any change.
 //! `swarm/node_changes.rs` updates the swarm node and its drain label.
-//! `maintenance/rolling_upgrade.rs` defines the sequence: cordon, drain, upgrade, wait, return.
+//! `maintenance/rolling_upgrade.rs` defines the sequence: drain, upgrade, wait, return.
 
 pub(crate) mod checks;
 mod eviction;
@@ -76,23 +76,8 @@ pub(crate) fn is_drainable(hosts: &Hosts, id: HostId) -> bool {
 }
 
 impl Node {
-    /// Stops scheduling on the node, and marks it so that a later run can return it to service. The swarm
-    /// then stops all tasks at once, so a service that runs only here moves one replica first.
-    pub(crate) async fn cordon(
-        &self,
-        cx: &Context<ClusterDomain>,
-        host: HostId,
-        scope: DrainScope,
-    ) -> Result<(), Failure> {
-        Box::pin(canary::test(cx, host, self)).await?;
-        let change = match scope {
-            DrainScope::Everything | DrainScope::Removal => Change::Drain,
-            DrainScope::Pods => Change::Mark,
-        };
-        self.change(cx, host, &change).await
-    }
-
-    /// Moves the node's workloads to other nodes. Events are attributed to `host`.
+    /// Moves the node's workloads to other nodes, and marks it so that a later run can return it to service.
+    /// Events are attributed to `host`.
     ///
     /// # Errors
     ///
@@ -105,10 +90,36 @@ impl Node {
         scope: DrainScope,
         kubernetes: Option<&Kubernetes>,
     ) -> Result<(), Failure> {
+        // The swarm stops all tasks of a drained node at once, so what runs only here begins to move before that.
+        Box::pin(canary::test(cx, host, self)).await?;
+        if let Some(pace) = Pace::early(cx, self) {
+            self.change(cx, host, &Change::Mark).await?;
+            self.empty(cx, host, DrainScope::Pods, kubernetes, pace)
+                .await?;
+        }
+        canary::end(cx, self);
+        let change = match scope {
+            DrainScope::Everything | DrainScope::Removal => Change::Drain,
+            DrainScope::Pods => Change::Mark,
+        };
+        self.change(cx, host, &change).await?;
+        self.empty(cx, host, scope, kubernetes, Pace::of(cx, self))
+            .await?;
+        Box::pin(moves::wait_for_last_replicas(cx, host, self)).await
+    }
+
+    /// Evicts the pods that `pace` includes, and waits until they and the tasks in `scope` have left.
+    async fn empty(
+        &self,
+        cx: &Context<ClusterDomain>,
+        host: HostId,
+        scope: DrainScope,
+        kubernetes: Option<&Kubernetes>,
+        pace: Pace,
+    ) -> Result<(), Failure> {
         let polling = Polling::until(cx.run.drain_timeout());
         let is_forced = cx.run.drain_policy() == DrainPolicy::Force;
-        let eviction =
-            kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, Pace::of(cx, self)));
+        let eviction = kubernetes.map(|kubernetes| Eviction::new(kubernetes, self, scope, pace));
         let has_job = AtomicBool::new(false);
         let poll = || async {
             let tasks = match scope {
@@ -167,7 +178,7 @@ impl Node {
             let stall = Box::pin(moves::explain_stall(cx, self, kubernetes)).await;
             not_emptied(cx, host, stall.unwrap_or(failure), has_job.load(Relaxed))?;
         }
-        Box::pin(moves::wait_for_last_replicas(cx, host, self)).await
+        Ok(())
     }
 
     /// Returns a changed node to service, once its kubelet has shown that it still runs.

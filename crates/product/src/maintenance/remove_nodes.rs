@@ -203,7 +203,6 @@ impl Phase<ClusterDomain> for RemoveNodes {
         } else {
             let node = step.change.seen_by(leader, hosts);
             let kubernetes = Kubernetes::connect(cx, leader, hosts).await?;
-            node.cordon(cx, leader, DrainScope::Removal).await?;
             node.drain(cx, leader, DrainScope::Removal, kubernetes.as_ref())
                 .await?;
             nodes::remove(cx, leader, &node.id).await?;

@@ -127,7 +127,6 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
             NodeStep::Drain => {
                 let node = Node::of(host, hosts)?;
                 let kubernetes = Kubernetes::connect(cx, node.leader, hosts).await?;
-                node.cordon(cx, host, U::SCOPE).await?;
                 node.drain(cx, host, U::SCOPE, kubernetes.as_ref()).await
             }
             NodeStep::Change(change) => {

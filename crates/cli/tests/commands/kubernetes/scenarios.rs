@@ -74,6 +74,7 @@ pub(super) fn all() -> Vec<Scenario> {
         }),
         ..of(Kind::ReplicaSet, "looping")
     };
+    let with_database = vec![web(), of(Kind::StatefulSet, "db")];
     let every_kind = vec![web(), bare.clone(), agent.clone()];
     let one = Limit::MinAvailable(1);
     vec![
@@ -112,6 +113,11 @@ pub(super) fn all() -> Vec<Scenario> {
             .with(Trouble::WindowsNodeIsMissing)
             .roll(),
         Scenario::new("crash-loop", vec![looping]).roll(),
+        Scenario::new("early-pods", with_database.clone()).roll(),
+        // The database must keep running.
+        Scenario::new("early-pods-blocked", with_database)
+            .budget("web", Limit::MinAvailable(2))
+            .roll(),
     ]
 }
 

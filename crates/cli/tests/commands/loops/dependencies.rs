@@ -61,8 +61,6 @@ pub(crate) enum Limit {
     /// A client has lost its dependency in two downtimes.
     TwoOutages,
     NoSafePlace,
-    /// All pods of a client are on the node of the pinned database, and are evicted one at a time.
-    PacedPods,
 }
 
 pub(crate) enum Outcome {
@@ -323,7 +321,7 @@ impl Trial {
             return None;
         }
         if self.stack.clients_are_pods && !replicas.is_empty() {
-            return Some(Limit::PacedPods);
+            return None;
         }
         let admitted = &changed | &hosts_with(ran, "drains");
         let has_unchanged = workers(site)

@@ -202,6 +202,25 @@ async fn with_drains_two_workers_finish_wherever_the_database_is() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn gathered_pods_move_before_their_pinned_database_stops() {
+    for (command, status, stopped) in [("true", 0, &["db"][..]), (BREAKING_COMMAND, 1, &[])] {
+        let stack = Stack {
+            clients_are_pods: true,
+            ..Stack::pinned("w2", &TWO[1..])
+        };
+        let site = with_stack(TWO, stack).await;
+
+        let ran = site
+            .expect(&format!("{ROLL} --sudo -- {command}"), status)
+            .await;
+
+        assert_eq!(outages(&site), stopped);
+        assert!(!ran.stderr.contains("cannot tell"), "{}", ran.stderr);
+        site.on("w2", "test ! -e /etc/broken").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_that_exits_with_its_database_does_not_stop_the_drain_after_its_canary() {
     let site = with_stack(TWO, Stack::pinned("w2", &["w1"])).await;
     let create = "docker node update --availability pause w1

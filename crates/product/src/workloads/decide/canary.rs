@@ -117,8 +117,9 @@ impl Canaries {
     /// Returns `None` if the node has none, or if an earlier attempt of the step has tested them.
     pub(crate) fn of(ledger: &Ledger, node: &NodeId) -> Option<Self> {
         ledger.nodes.get(node)?.undrained.as_ref()?;
-        Some(Self {
-            down: Arc::clone(ledger.statuses.downtime(node)?),
+        let down = ledger.statuses.downtime(node)?;
+        (!down.canaries.is_empty()).then(|| Self {
+            down: Arc::clone(down),
             start: None,
             unplaced: BTreeMap::new(),
         })

@@ -62,7 +62,7 @@ pub(super) struct NodeEntry {
     pub(super) old_attempts: Option<BTreeSet<String>>,
     /// The inconclusive entries that a proof has cleared, each with the attempt that is the proof.
     pub(super) proven: BTreeMap<WorkloadKey, (Entry, String)>,
-    /// Set until the canaries have passed: the new entries of the other workloads, which still run.
+    /// Set until the canaries and the early pods have moved: the new entries of the other workloads, which still run.
     pub(super) undrained: Option<BTreeSet<WorkloadKey>>,
     /// The services whose canaries have worked on another node, in its latest downtime.
     pub(super) tested: BTreeSet<WorkloadKey>,

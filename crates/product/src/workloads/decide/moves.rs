@@ -250,6 +250,21 @@ impl Ledger {
         paced.map(|(key, one)| (key.clone(), one.clone())).collect()
     }
 
+    /// Returns the paced workloads that leave before all others, because the drain stops a workload that they may
+    /// need. If that one cannot move, their first replacement would never start.
+    pub(crate) fn early_pods(&self, node: &NodeId) -> Workloads {
+        let mut paced = self.paced(node);
+        let has_outage = self.statuses.downtime(node).is_some_and(|down| {
+            down.interruption.evicts_pods()
+                && down.gathered().any(|(key, one)| {
+                    let keeps_serving = paced.contains_key(key) || down.canaries.contains(key);
+                    !keeps_serving && !one.is_vendor && !one.is_periodic
+                })
+        });
+        paced.retain(|_, one| has_outage && !one.is_vendor);
+        paced
+    }
+
     /// Returns whether all evicted pods of a paced workload have working replacements.
     pub(crate) fn may_evict(&self, before: &Workload, now: &Workload) -> bool {
         let old = now

@@ -30,16 +30,19 @@ impl Ledger {
             self.disruption.upcoming.remove(index);
         }
         let is_removal = down.interruption == Interruption::Removal;
+        let early_pods = self.early_pods(node);
         let node_entry = self.watch(&down.node_ref, &down.workloads);
         if is_removal {
             node_entry.clear();
         }
         node_entry.findings.clear();
         node_entry.begin_downtime(&down);
-        if !down.canaries.is_empty() {
+        if !down.canaries.is_empty() || !early_pods.is_empty() {
             let mut others: BTreeSet<_> = down.workloads.keys().cloned().collect();
             others.retain(|key| {
-                !down.canaries.contains(key) && !node_entry.record.workloads.contains_key(key)
+                !down.canaries.contains(key)
+                    && !early_pods.contains_key(key)
+                    && !node_entry.record.workloads.contains_key(key)
             });
             node_entry.undrained = Some(others);
         }
@@ -47,6 +50,10 @@ impl Ledger {
             if !(is_removal && now.kind.is_per_node()) {
                 self.record(&down.node_ref, now);
             }
+        }
+        // These always keep a ready pod, so they explain no failure of another workload.
+        for (key, entry) in &mut self.nodes.entry(node.clone()).or_default().record.workloads {
+            entry.is_last &= !early_pods.contains_key(key);
         }
         self.note_predecessors(&down);
     }

@@ -65,8 +65,13 @@ pub(crate) async fn test(
             return Err(CheckId::WorkloadDown.failure(failure.or_hint(hint)));
         }
     }
-    state.ledger().end_canaries(&id);
     Ok(())
+}
+
+/// Notes that the drain now stops all other workloads of the node.
+pub(crate) fn end(cx: &Context<ClusterDomain>, node: &Node) {
+    let state = cx.run.cache::<State>();
+    state.ledger().end_canaries(&NodeId::new(&node.id));
 }
 
 /// Stops the containers of the canaries that still run. The swarm has no command that moves a single task.

@@ -26,22 +26,46 @@ use crate::workloads::read::pods;
 const UNMOVED: &str = "the replicas that the drain has moved do not work on other nodes";
 
 /// Paces the evictions of workloads whose ready pods are all on one node.
-pub(crate) struct Pace(Workloads);
+pub(crate) struct Pace {
+    workloads: Workloads,
+    /// Whether the pods of all other workloads stay for now.
+    is_early: bool,
+}
 
 impl Pace {
     pub(crate) fn of(cx: &Context<ClusterDomain>, node: &Node) -> Self {
-        Self(
-            cx.run
-                .cache::<State>()
-                .ledger()
-                .paced(&NodeId::new(&node.id)),
-        )
+        let state = cx.run.cache::<State>();
+        Self {
+            workloads: state.ledger().paced(&NodeId::new(&node.id)),
+            is_early: false,
+        }
+    }
+
+    /// Returns the pace for the pods that leave before everything else, if there are any.
+    pub(crate) fn early(cx: &Context<ClusterDomain>, node: &Node) -> Option<Self> {
+        let state = cx.run.cache::<State>();
+        let workloads = state.ledger().early_pods(&NodeId::new(&node.id));
+        (!workloads.is_empty()).then_some(Self {
+            workloads,
+            is_early: true,
+        })
+    }
+
+    /// Returns whether a pod leaves in this part of the drain.
+    pub(crate) fn includes(&self, pod: &Pod) -> bool {
+        if !self.is_early {
+            return true;
+        }
+        // Pod affinity or a shared volume could tie its replacement to a pod that has not moved yet.
+        let may_be_tied = pod.unknown_rule().is_some() || pod.has_claim();
+        !may_be_tied
+            && pods::workload(pod).is_some_and(|one| self.workloads.contains_key(&one.key()))
     }
 
     /// Returns the workload of a pod whose eviction is paced.
     pub(crate) fn key(&self, pod: &Pod) -> Option<WorkloadKey> {
         let key = pods::workload(pod)?.key();
-        (pod.serves_on().is_some() && self.0.contains_key(&key)).then_some(key)
+        (pod.serves_on().is_some() && self.workloads.contains_key(&key)).then_some(key)
     }
 
     /// Returns the workloads of which one pod may be evicted now, because the last one was replaced.
@@ -50,11 +74,11 @@ impl Pace {
         run: &Run,
         kubernetes: &Kubernetes,
     ) -> Result<BTreeSet<WorkloadKey>, KubernetesError> {
-        let mut workloads = pods::refresh(run, kubernetes, &self.0).await?;
+        let mut workloads = pods::refresh(run, kubernetes, &self.workloads).await?;
         let state = run.cache::<State>();
         let mut ledger = state.ledger();
         ledger.observe(&mut workloads, None, Instant::now());
-        workloads.retain(|key, now| ledger.may_evict(&self.0[key], now));
+        workloads.retain(|key, now| ledger.may_evict(&self.workloads[key], now));
         Ok(workloads.into_keys().collect())
     }
 }
@@ -66,7 +90,7 @@ pub(crate) async fn explain_stall(
     node: &Node,
     kubernetes: Option<&Kubernetes>,
 ) -> Option<Failure> {
-    let paced = pods::refresh(&cx.run, kubernetes?, &Pace::of(cx, node).0)
+    let paced = pods::refresh(&cx.run, kubernetes?, &Pace::of(cx, node).workloads)
         .await
         .ok()?;
     let state = cx.run.cache::<State>();
@@ -184,5 +208,39 @@ impl MoveWait<'_> {
             return Ok(false);
         }
         Err(recovery::failure(&cx.run, self.title, &late).excluding_host())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn pod(owner: &str, spec: &Value) -> Pod {
+        let owner = json!({ "kind": "StatefulSet", "name": owner, "controller": true });
+        let metadata = json!({ "name": "p", "uid": "1", "ownerReferences": [owner] });
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn a_pod_that_may_be_tied_to_another_does_not_leave_early() {
+        let web = pods::workload(&pod("web", &json!({}))).unwrap();
+        let pace = Pace {
+            workloads: [(web.key(), web)].into(),
+            is_early: true,
+        };
+        let required = json!({ "requiredDuringSchedulingIgnoredDuringExecution": [] });
+        let affinity = json!({ "affinity": { "podAffinity": required } });
+        let claim = json!({ "volumes": [{ "persistentVolumeClaim": { "claimName": "data" } }] });
+
+        for (owner, spec, leaves) in [
+            ("web", json!({}), true),
+            ("db", json!({}), false),
+            ("web", affinity, false),
+            ("web", claim, false),
+        ] {
+            assert_eq!(pace.includes(&pod(owner, &spec)), leaves, "{owner} {spec}");
+        }
     }
 }
