@@ -164,7 +164,7 @@ impl Upgrade for UpgradeMcr {
         }
     }
 
-    /// Restores the package sources. [`turn::undo`] has restored `daemon.json`.
+    /// Restores the package sources. `turn::undo` has restored `daemon.json`.
     async fn revert(
         cx: &Context<ClusterDomain>,
         id: HostId,
