@@ -162,6 +162,24 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::canary::run(test)),
     },
     Case {
+        name: "hard/swarm-excuses",
+        about: "neither monitoring containers nor pinned services excuse a setting that breaks a service",
+        hosts: &["m1", "w1", "w2", "w3"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::excuses::run(test)),
+    },
+    Case {
+        name: "hard/swarm-ordinary",
+        about: "harmless rollouts finish beside a registry, a log collector and an interrupted periodic job",
+        hosts: &["m1", "w1", "w2", "w3"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::ordinary::run(test)),
+    },
+    Case {
         name: "hard/swarm-packages",
         about: "one node with an engine from `packages`, with apt and with dnf, and from a channel",
         // The test case starts the Rocky Linux and Ubuntu hosts itself.
@@ -882,6 +900,8 @@ mod tests {
         }
         for fault in fault::FAULTS {
             assert!(by_name(fault.case).is_ok(), "{}", fault.name);
+            let namesakes = fault::FAULTS.iter().filter(|one| one.name == fault.name);
+            assert_eq!(namesakes.count(), 1, "{}", fault.name);
         }
     }
 

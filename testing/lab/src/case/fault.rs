@@ -624,6 +624,22 @@ END
         plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=1")),
     },
     Fault {
+        name: "excused-outage",
+        case: "hard/swarm-excuses",
+        moment: "deployed",
+        about: "the service has no replica during the run",
+        sign: "no replica has answered",
+        plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=0")),
+    },
+    Fault {
+        name: "registry-client-missing",
+        case: "hard/swarm-ordinary",
+        moment: "workers-changed",
+        about: "a client of the registry lacks a replica after the run",
+        sign: "the replicas of `pulling`",
+        plant: |lab| Box::pin(on(lab, "m1", "docker service scale pulling=1")),
+    },
+    Fault {
         name: "packages-not-enabled",
         case: "hard/swarm-packages",
         moment: "after-apply",

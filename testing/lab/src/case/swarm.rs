@@ -2,11 +2,14 @@
 
 pub(super) mod adopt;
 pub(super) mod canary;
+pub(super) mod excuses;
 pub(super) mod localhost;
 pub(super) mod mounts;
+pub(super) mod ordinary;
 pub(super) mod packages;
 pub(super) mod recovery;
 mod reset;
+mod serving;
 pub(super) mod smoke_test;
 mod stack;
 
