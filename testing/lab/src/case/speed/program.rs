@@ -49,10 +49,14 @@ impl Program {
         let binary = binary
             .canonicalize()
             .with_context(|| format!("cannot find `{}`", binary.display()))?;
-        let launchpad = Launchpad::new(&script, &test.lab.home(), &dir.join("output"))?
+        let mut launchpad = Launchpad::new(&script, &test.lab.home(), &dir.join("output"))?
             .env("NETWORK", &format!("/proc/{}/ns/net", process.text()))
             .env("RESOLVER", &resolver.display().to_string())
             .env("BINARY", &binary.display().to_string());
+        if is_other {
+            // The Go Launchpad asks for another type of host key than launchpad has recorded, and reports a mismatch.
+            launchpad = launchpad.env("SSH_KNOWN_HOSTS", "/dev/null");
+        }
         Ok(Self {
             is_other,
             launchpad,
