@@ -14,8 +14,8 @@ use crate::lab::{Config, PREFIX};
 use crate::paths::{write, write_mode};
 use crate::recipe::host::USER;
 
-/// Runs `$BINARY` in the network of a lab container, and with the lab's name server. The Go Launchpad asks Docker Hub
-/// for new releases in each `apply`. Inside the lab, such a request fails at once, and does not add to the time.
+/// Runs `$BINARY` in the network of a lab container, and with the lab's name server. A request to an outside address
+/// then fails at once, and does not add to the time.
 const CONFINE: &str = r#"#!/bin/sh
 exec nsenter --net="$NETWORK" unshare --mount \
     sh -c 'mount --bind "$RESOLVER" /etc/resolv.conf && exec "$BINARY" "$@"' sh "$@"
