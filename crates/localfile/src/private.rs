@@ -268,15 +268,16 @@ pub fn replace_file(path: &Path, was: Option<&[u8]>, content: &[u8]) -> Result<b
     Ok(true)
 }
 
-/// Writes an owner-only file. An existing file is removed first, so its mode is not inherited.
+/// Writes an owner-only file. It takes over neither the owner nor the mode of an existing file.
 pub fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(cannot("remove", path)(error));
-        }
-        _ => {}
-    }
-    create_file(path, PRIVATE, content).map_err(cannot("write", path))
+    let written = temp_file_beside(path).and_then(|mut temporary| {
+        temporary.write_all(content)?;
+        sys::set_mode(temporary.as_file(), PRIVATE)?;
+        temporary.as_file().sync_all()?;
+        temporary.persist(path)?;
+        Ok(())
+    });
+    written.map_err(cannot("write", path))
 }
 
 /// Saves `content` next to `path` under an unused name (`config.bak`, `config.bak-2`).
@@ -437,6 +438,38 @@ mod tests {
         assert_eq!(std::fs::read(&file).unwrap(), b"three");
         assert_eq!(names(file.parent().unwrap()), ["config"]);
         assert_eq!((mode(&file), mode(file.parent().unwrap())), (0o600, 0o700));
+    }
+
+    #[test]
+    fn readers_never_see_a_recreated_file_missing_or_incomplete() {
+        let home = tempfile::tempdir().unwrap();
+        let file = home.path().join("launchpad.yaml");
+        let content = vec![b'x'; 1 << 20];
+        let write = || recreate_file(&file, &content).unwrap();
+        write();
+
+        std::thread::scope(|scope| {
+            let writer = scope.spawn(|| (0..20).for_each(|_| write()));
+            while !writer.is_finished() {
+                assert_eq!(std::fs::read(&file).unwrap().len(), content.len());
+            }
+        });
+
+        assert_eq!(names(home.path()), ["launchpad.yaml"]);
+    }
+
+    #[test]
+    fn a_recreated_file_is_private_and_replaces_a_symlink() {
+        let home = tempfile::tempdir().unwrap();
+        let (shared, link) = (home.path().join("shared"), home.path().join("link"));
+        create_file(&shared, 0o644, b"old").unwrap();
+        std::os::unix::fs::symlink(&shared, &link).unwrap();
+
+        recreate_file(&link, b"secret").unwrap();
+        assert_eq!(std::fs::read(&shared).unwrap(), b"old");
+        recreate_file(&shared, b"secret").unwrap();
+
+        assert_eq!((mode(&link), mode(&shared)), (0o600, 0o600));
     }
 
     #[test]

@@ -100,6 +100,7 @@ pub(crate) fn write(
     put(files.registries(), &authority.unwrap_or_default())?;
     let inventory = inventory(files, config, identity, &shown);
     put(files.inventory(), &inventory)?;
+    // This file comes last, because clients wait for it before they read the others.
     put(
         files.launchpad(),
         &launchpad(files, config, fleet, listeners),
