@@ -398,6 +398,40 @@ mod tests {
         assert!(!more.ciphers.contains(&cipher::NONE) && !more.ciphers.contains(&cipher::CLEAR));
     }
 
+    /// An upgrade of russh, or a change of its features, can drop an algorithm without an error.
+    #[test]
+    fn offers_the_key_exchanges_that_restricted_servers_need() {
+        let usual = chosen(AlgorithmLists::default());
+
+        let offered: Vec<&str> = usual.key_exchanges.iter().map(AsRef::as_ref).collect();
+
+        for name in [
+            "mlkem768x25519-sha256",
+            "curve25519-sha256",
+            "ecdh-sha2-nistp256",
+            "diffie-hellman-group-exchange-sha256",
+            "diffie-hellman-group14-sha256",
+            "diffie-hellman-group16-sha512",
+            "diffie-hellman-group18-sha512",
+        ] {
+            assert!(offered.contains(&name), "{name} is not in {offered:?}");
+        }
+    }
+
+    #[test]
+    fn ssh_config_can_enable_sha1_for_old_servers() {
+        let lists = AlgorithmLists {
+            key_exchanges: Some("diffie-hellman-group14-sha1".to_owned()),
+            macs: Some("hmac-sha1".to_owned()),
+            ..AlgorithmLists::default()
+        };
+
+        let old = chosen(lists);
+
+        assert_eq!(old.key_exchanges, [kex::DH_G14_SHA1]);
+        assert_eq!(old.macs, [mac::HMAC_SHA1]);
+    }
+
     #[test]
     fn list_without_supported_algorithms_is_an_error() {
         let lists = AlgorithmLists {
