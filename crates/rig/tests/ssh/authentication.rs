@@ -310,6 +310,51 @@ async fn logs_in_with_an_encrypted_legacy_key() {
     assert!(connected.is_ok(), "{:?}", connected.err());
 }
 
+/// Writes the P-256 key with a given private scalar in the OpenSSH format, and its public key.
+fn write_p256_key(key: &Path, scalar: [u8; 32], passphrase: &str) {
+    // An `ECPrivateKey` of RFC 5915. OpenSSL derives the public key.
+    let header = b"\x30\x31\x02\x01\x01\x04\x20";
+    let curve = b"\xa0\x0a\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
+    let der = with_suffix(key, ".der");
+    fs::write(&der, [&header[..], &scalar, curve].concat()).unwrap();
+    let run = |command: &mut Command| {
+        let output = command.arg(key).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        output.stdout
+    };
+    run(Command::new("openssl")
+        .args(["ec", "-inform", "DER", "-in"])
+        .arg(&der)
+        .arg("-out"));
+    let public = run(Command::new("ssh-keygen").args(["-y", "-f"]));
+    fs::write(with_suffix(key, ".pub"), public).unwrap();
+    run(Command::new("ssh-keygen").args(["-p", "-a", "1", "-N", passphrase, "-f"]));
+}
+
+/// OpenSSH omits the leading zero of the scalar, which shortens one in 512 of these keys.
+#[tokio::test(flavor = "multi_thread")]
+async fn logs_in_with_an_ecdsa_key_whose_scalar_is_short() {
+    let server = Server::start();
+    let mut scalar = [0x55; 32];
+    scalar[0] = 0;
+    for (name, passphrase) in [("plain", ""), ("encrypted", "open sesame")] {
+        let key = server.path(name);
+        write_p256_key(&key, scalar, passphrase);
+        server.authorize(&key);
+        let mut endpoint = server.endpoint();
+        endpoint.key_path = Some(key);
+        let mut options = server.options();
+        options.passphrases = Arc::new(FixedPassphrase(passphrase));
+        let connector = SshConnector::new(options);
+
+        let unprepared = connector.prepare(std::slice::from_ref(&endpoint)).await;
+        let connected = connector.connect(&Endpoint::Ssh(endpoint)).await;
+
+        assert!(unprepared.is_empty(), "{name}: {unprepared:?}");
+        assert!(connected.is_ok(), "{name}: {:?}", connected.err());
+    }
+}
+
 /// A server with configurable authentication methods. A real sshd would use the system's PAM.
 #[derive(Clone)]
 struct AuthServer {
