@@ -33,7 +33,8 @@ const POINTS: &[Point] = &[
     Point {
         name: "while an engine is installed",
         host: "w1",
-        seen: "pgrep -x dpkg",
+        // apt also starts dpkg for queries, while launchpad is still probing the repositories.
+        seen: "pgrep -f '^/usr/bin/dpkg .*--unpack'",
     },
     Point {
         name: "while the swarm is made",
