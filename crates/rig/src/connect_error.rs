@@ -1,6 +1,6 @@
 //! Connection errors, with hints for fixing them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,6 +62,8 @@ pub enum ConnectError {
         target: String,
         /// Both fingerprints, and the location of the known key.
         reason: String,
+        /// The file that has the known key.
+        file: Option<PathBuf>,
     },
     /// The host key was revoked.
     #[error("the host key of `{target}` is revoked: {reason}")]
@@ -460,11 +462,16 @@ impl ConnectError {
                  account or a rule of `pam_access`. The log of sshd has the reason"
                     .into()
             }
-            Self::HostKeyChanged { target, .. } => format!(
-                "another machine may be answering: check the key on the host itself. If the host was \
-                 reinstalled, remove its old key with `ssh-keygen -R {}`",
-                crate::shell::quote(target).unwrap_or_default()
-            ),
+            Self::HostKeyChanged { target, file, .. } => {
+                let file = file.as_deref().map(Path::to_string_lossy);
+                let mut words = vec!["ssh-keygen", "-R", target];
+                words.extend(file.iter().flat_map(|file| ["-f", file]));
+                format!(
+                    "another machine may be answering: check the key on the host itself. If the host \
+                     was reinstalled, remove its old key with `{}`",
+                    crate::shell::show(words)
+                )
+            }
             Self::HostKeyRevoked { .. } => {
                 "create a new host key: this one may be compromised".into()
             }

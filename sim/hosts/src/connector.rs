@@ -103,6 +103,7 @@ async fn connect_ssh(
                     "the host offers ssh-ed25519 SHA256:new, recorded is ssh-ed25519 SHA256:old \
                          (~/.ssh/known_hosts:1) (simulated)"
                         .to_owned(),
+                file: None,
             });
         }
         Sshd::Down => return Err(ConnectError::Refused { target }),

@@ -132,6 +132,45 @@ async fn reports_an_encrypted_key_if_prompts_are_unavailable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn connecting_after_wrong_passphrases_reports_them() {
+    let server = Server::start();
+    let key = server.path("locked");
+    keygen(&key, "ed25519", &["-a", "1", "-N", "open sesame"]);
+    let mut endpoint = server.endpoint();
+    endpoint.key_path = Some(key);
+    let mut options = server.options();
+    options.passphrases = Arc::new(FixedPassphrase {
+        passphrase: "open barley",
+        asked: AtomicUsize::new(0),
+    });
+    let connector = SshConnector::new(options);
+    connector.prepare(std::slice::from_ref(&endpoint)).await;
+
+    let error = failed(connector.connect(&Endpoint::Ssh(endpoint)).await);
+
+    let text = error.to_string();
+    assert!(text.contains("the passphrase was wrong 3 times"), "{text}");
+}
+
+/// An encrypted PEM file does not reveal its public key, so the key cannot be found in the agent.
+#[tokio::test(flavor = "multi_thread")]
+async fn hint_for_an_encrypted_pem_key_asks_for_its_public_key() {
+    let server = Server::start();
+    let (key, public) = (server.path("locked"), server.path("locked.pub"));
+    keygen(&key, "ecdsa", &["-m", "PEM", "-N", "open sesame"]);
+    let mut endpoint = server.endpoint();
+    endpoint.key_path = Some(key);
+
+    let with = failed(connect(server.options(), endpoint.clone()).await);
+    fs::remove_file(&public).unwrap();
+    let without = failed(connect(server.options(), endpoint).await);
+
+    let (with, without) = (with.hint().unwrap(), without.hint().unwrap());
+    assert!(!with.contains("locked.pub"), "{with}");
+    assert!(without.contains("locked.pub"), "{without}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn missing_key_file_is_an_error() {
     let server = Server::start();
     let mut endpoint = server.endpoint();
@@ -292,6 +331,26 @@ async fn changed_host_key_is_fatal_and_has_a_hint() {
     );
     assert!(!error.is_transient());
     assert!(error.hint().unwrap().contains("ssh-keygen -R"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hint_removes_a_changed_host_key_from_a_configured_file() {
+    let mut server = Server::start();
+    let known = server.path("my hosts");
+    let config = format!("UserKnownHostsFile \"{}\"\n", known.display());
+    fs::write(server.path(".ssh/config"), config).unwrap();
+    server.connect().await;
+    server.renew_host_keys();
+    let error = failed(connect(server.options(), server.endpoint()).await);
+    let hint = error.hint().unwrap();
+    let command = hint.split('`').nth(1).unwrap();
+    // Otherwise, the command would edit the file of the user who runs the tests.
+    assert!(command.contains("my hosts"), "{hint}");
+
+    let pasted = Command::new("sh").args(["-c", command]).output().unwrap();
+
+    assert!(pasted.status.success(), "{pasted:?}");
+    server.connect().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

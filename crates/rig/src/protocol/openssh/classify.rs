@@ -195,13 +195,20 @@ fn host_key(text: &str, output: &SshOutput, settings: &Settings) -> Option<Conne
         Some(key) => format!("the host offers {key}"),
         None => "the host offers a different key".to_owned(),
     };
-    let place = after(text, "Offending ").map(|known| format!("; the known key is the {known}"));
+    // For example, `ED25519 key in /home/u/.ssh/known_hosts:3`.
+    let known = after(text, "Offending ");
+    let place = known.map(|known| format!("; the known key is the {known}"));
     let reason = shown + &place.unwrap_or_default();
     if text.contains("REVOKED HOST KEY") || text.contains("is marked as revoked") {
         return Some(ConnectError::HostKeyRevoked { target, reason });
     }
     if text.contains("REMOTE HOST IDENTIFICATION HAS CHANGED") {
-        return Some(ConnectError::HostKeyChanged { target, reason });
+        let file = known.and_then(|known| after(known, " in ")?.rsplit_once(':'));
+        return Some(ConnectError::HostKeyChanged {
+            target,
+            reason,
+            file: file.map(|(path, _line)| PathBuf::from(path)),
+        });
     }
     let is_unknown = text.contains("Host key verification failed")
         || text.contains("you have requested strict checking");

@@ -205,7 +205,7 @@ fn changed_key_error_shows_the_new_key_and_the_old_entry() {
         error
             .hint()
             .unwrap()
-            .contains("ssh-keygen -R '[10.0.0.7]:2222'")
+            .contains("`ssh-keygen -R '[10.0.0.7]:2222' -f /home/u/.ssh/known_hosts`")
     );
 }
 

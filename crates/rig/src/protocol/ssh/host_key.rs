@@ -304,6 +304,7 @@ impl HostKeyCheck {
                 by.path.display(),
                 by.line
             ),
+            file: Some(by.path.clone()),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use russh::keys::ssh_key::private::KeypairData;
@@ -94,6 +94,8 @@ pub(super) struct KeyFiles {
 struct Loaded {
     text: Arc<Zeroizing<String>>,
     file: KeyFile,
+    /// Whether all attempts to unlock it have failed.
+    was_passphrase_wrong: bool,
 }
 
 impl KeyFiles {
@@ -123,14 +125,21 @@ impl KeyFiles {
         Ok(file)
     }
 
+    fn files(&self) -> MutexGuard<'_, HashMap<PathBuf, Loaded>> {
+        self.files.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn known(&self, path: &Path) -> Option<Loaded> {
-        let files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        files.get(path).cloned()
+        self.files().get(path).cloned()
     }
 
     fn keep(&self, path: &Path, text: Arc<Zeroizing<String>>, file: KeyFile) {
-        let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
-        files.insert(path.to_owned(), Loaded { text, file });
+        let loaded = Loaded {
+            text,
+            file,
+            was_passphrase_wrong: false,
+        };
+        self.files().insert(path.to_owned(), loaded);
     }
 
     /// Prompts for the passphrase of an encrypted key and caches the decrypted key.
@@ -142,7 +151,7 @@ impl KeyFiles {
     ) -> Result<(), KeyFault> {
         for attempt in 0..PASSPHRASE_ATTEMPTS {
             let Some(passphrase) = ask.ask(path, attempt > 0).await else {
-                return Err(locked(path));
+                return Err(self.locked(path));
             };
             let encrypted = Arc::clone(&text);
             // Key derivation is deliberately slow and can take most of a second.
@@ -155,22 +164,37 @@ impl KeyFiles {
                 return Ok(());
             }
         }
-        Err(KeyFault::Bad {
-            reason: format!("the passphrase was wrong {PASSPHRASE_ATTEMPTS} times"),
-            hint: format!("try it with `ssh-keygen -y -f {}`", argument(path)),
-        })
+        if let Some(loaded) = self.files().get_mut(path) {
+            loaded.was_passphrase_wrong = true;
+        }
+        Err(self.locked(path))
     }
-}
 
-/// Returns the error for a key whose passphrase is unavailable.
-pub(super) fn locked(path: &Path) -> KeyFault {
-    KeyFault::Bad {
-        reason: "it is encrypted, and launchpad cannot ask for its passphrase without a terminal"
-            .to_owned(),
-        hint: format!(
-            "add the key to your agent with `ssh-add {}`, or run this on a terminal",
-            argument(path)
-        ),
+    /// Explains why an encrypted key is still locked.
+    pub(super) fn locked(&self, path: &Path) -> KeyFault {
+        let (key, known) = (argument(path), self.known(path));
+        if known.as_ref().is_some_and(|it| it.was_passphrase_wrong) {
+            return KeyFault::Bad {
+                reason: format!("the passphrase was wrong {PASSPHRASE_ATTEMPTS} times"),
+                hint: format!("try it with `ssh-keygen -y -f {key}`"),
+            };
+        }
+        let mut hint =
+            format!("run this on a terminal, or add the key to your agent with `ssh-add {key}`");
+        // Without its public key, the key cannot be found in the agent.
+        if let Some(KeyFile::Encrypted { public: None, .. }) = known.map(|it| it.file) {
+            let public = beside(path, ".pub");
+            hint += &format!(
+                " and save the output of `ssh-keygen -y -f {key}` as `{}`",
+                public.display()
+            );
+        }
+        let reason =
+            "it is encrypted, and launchpad cannot ask for its passphrase without a terminal";
+        KeyFault::Bad {
+            reason: reason.to_owned(),
+            hint,
+        }
     }
 }
 
@@ -292,7 +316,7 @@ mod tests {
 
     #[test]
     fn hint_quotes_the_path_of_a_locked_key() {
-        let fault = locked(Path::new("/k/a $(b)"));
+        let fault = KeyFiles::default().locked(Path::new("/k/a $(b)"));
 
         let command = "`ssh-add '/k/a $(b)'`";
         assert!(matches!(fault, KeyFault::Bad { hint, .. } if hint.contains(command)));

@@ -532,7 +532,7 @@ impl Inner {
             &resolved.algorithms,
         )?;
         offer.agent_fault = fault;
-        if let Some(error) = offers::locked_error(&resolved.sources, &offer) {
+        if let Some(error) = offers::locked_error(&resolved.sources, &self.keys, &offer) {
             return Err(error);
         }
         if offer.credentials.is_empty() && !self.may_use_password(resolved) {

@@ -11,7 +11,7 @@ use russh::keys::{Algorithm, Certificate, HashAlg, PrivateKey};
 use zeroize::Zeroizing;
 
 use super::algorithms::Algorithms;
-use super::keys::{KeyFault, KeyFile, KeyFiles, certificate_at, locked, public_beside};
+use super::keys::{KeyFault, KeyFile, KeyFiles, certificate_at, public_beside};
 use crate::connection::ConnectError;
 use crate::protocol::beside;
 
@@ -345,12 +345,16 @@ pub(super) fn is_locked_needed(sources: &Sources, offer: &Offer) -> bool {
 }
 
 /// Returns the error for a required key that is still locked.
-pub(super) fn locked_error(sources: &Sources, offer: &Offer) -> Option<ConnectError> {
+pub(super) fn locked_error(
+    sources: &Sources,
+    files: &KeyFiles,
+    offer: &Offer,
+) -> Option<ConnectError> {
     if !is_locked_needed(sources, offer) {
         return None;
     }
     let (path, _) = offer.locked.first()?;
-    Some(locked(path).into_error(path))
+    Some(files.locked(path).into_error(path))
 }
 
 /// Finds a plain key in the agent. A certificate for that key does not match.
