@@ -128,6 +128,7 @@ fn parse(arguments: &[String]) -> Result<Args, String> {
             | "--fix-broken"
             | "--no-install-suggests"
             | "--force-yes"
+            | "--with-new-pkgs"
             | "-m"
             | "--fix-missing" => {}
             "-c" | "--config-file" => args.config = Some(words.next().ok_or("-c")?.clone()),
