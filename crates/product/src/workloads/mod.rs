@@ -2,14 +2,16 @@
 //!
 //! **What launchpad has stopped must work again before it stops more of it.** No forecast can tell
 //! which change breaks a workload, so launchpad observes the first host, and changes the others only
-//! afterwards. Nothing here edits a service or a controller. Three pure functions decide:
+//! afterwards. Nothing here edits a service or a controller. The decisions need no I/O, but most of
+//! them change the `Ledger`, whose module lists the order of calls. These are the main ones:
 //!
 //! 1. Before a node goes down, `Entry::before_downtime` says what is *recorded*: each workload with a
 //!    ready replica there. Its history is judged only once, because the damage of one run would
-//!    otherwise excuse the next. The record is a label of the node, so it outlives the run.
-//! 2. Afterwards, `Case::verdict` compares an entry of a record with an observation. It serves the
-//!    plan, admission, every wait and `status`, and does not know which run has written the entry.
-//! 3. `Ledger::admit` says whether the next node may go down.
+//!    otherwise look normal to the next. The record is a label of the node, so it outlives the run.
+//! 2. `Ledger::observe` stores the failures in each observation with the nodes on which they occur.
+//! 3. `Ledger::judge` closes the entries that are back. It asks the pure `Case::verdict`, which
+//!    serves the plan, admission, every wait and `status`, whichever run has written the entry.
+//! 4. `Ledger::admit` says whether the next node may go down, and if so, reserves its turn.
 //!
 //! For example, `web` has a replica on each of w1, w2 and w3, and a new setting breaks it. The run
 //! records "3 ready" on w1, and restarts w1. The new tasks there fail, so the swarm moves the replica

@@ -77,7 +77,7 @@ pub(crate) struct Slot {
     /// The number of ended tasks that the swarm keeps, however they have ended.
     pub(crate) predecessors: usize,
     /// Whether it was already down before the first downtime.
-    pub(crate) is_excused: bool,
+    pub(crate) was_already_down: bool,
 }
 
 /// What the recent history of a slot shows.
@@ -219,7 +219,7 @@ impl Source {
 impl Slot {
     /// Returns whether the orchestrator tries to run a replica that matters, and that is not ready.
     pub(crate) fn is_pending(&self) -> bool {
-        self.attempt.is_some() && self.ready.is_none() && !self.is_excused
+        self.attempt.is_some() && self.ready.is_none() && !self.was_already_down
     }
 }
 

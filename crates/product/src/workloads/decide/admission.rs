@@ -125,7 +125,7 @@ impl Ledger {
                     _ if slot.ready.is_none() => false,
                     Some(entry) if entry.relapse.is_some() => has_outlived(now, slot, entry),
                     // A client has the history of a crash loop after it has waited for its database.
-                    _ if self.excused.contains(key) => true,
+                    _ if self.ever_inconclusive.contains(key) => true,
                     // The history of a task follows it from the node on which it has crashed.
                     _ if now.is_service() && now.exits_on(&node.node_ref).next().is_none() => true,
                     _ => slot.pattern != Pattern::CrashLoop,
@@ -177,7 +177,7 @@ impl Candidate<'_> {
                 // A free slot would pass the change on while its first node already shows trouble. A
                 // replica that never becomes ready does not exit, and cannot be told from a slow one.
                 let is_unready = self.ledger.statuses.has_returned(other) && node_entry.lacks(key);
-                let has_failed = entry.failures() > 0 || entry.excuse.is_some();
+                let has_failed = entry.failures() > 0 || entry.dependency_outage.is_some();
                 if down.may_repair || has_failed || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
@@ -427,7 +427,7 @@ impl Candidate<'_> {
         match self.ledger.disruption.outages.get(key) {
             // The spare is on a node that is down now, so waiting avoids the outage.
             _ if self.ledger.statuses.has_downtimes() => Some(Obstacle::Queued(reason)),
-            _ if self.ledger.waived.contains_key(key) => None,
+            _ if self.ledger.accepted_down.contains_key(key) => None,
             Some(Outage::Always | Outage::AfterWait) => None,
             Some(Outage::WithoutDrain) if !drains => None,
             // Even an announced outage is unnecessary if a spare is about to be ready.
@@ -439,7 +439,7 @@ impl Candidate<'_> {
             // The plan has said that clients may gather while they wait for another workload.
             _ if !drains
                 && self.ledger.disruption.may_gather.contains(key)
-                && self.ledger.excused.contains(key)
+                && self.ledger.ever_inconclusive.contains(key)
                 && self
                     .ledger
                     .has_safe_place(self.node, workload, self.input.presence) =>

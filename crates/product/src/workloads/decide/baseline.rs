@@ -84,8 +84,8 @@ impl Baseline {
         self.looping.len() >= now.desired.max(1)
     }
 
-    /// Counts the replicas that were already down as not ready. That excuses none of their siblings.
-    pub(crate) fn excuse(&self, now: &mut Workload) {
+    /// Counts the replicas that were already down as not ready. Their siblings still count.
+    pub(crate) fn mark_already_down(&self, now: &mut Workload) {
         if self.looping.is_empty() {
             return;
         }
@@ -93,7 +93,7 @@ impl Baseline {
         let is_total = matches!(now.kind, Kind::Pods(_)) && self.all_crash(now);
         for (name, slot) in &mut now.slots {
             if is_total || self.looping.contains(name) {
-                slot.is_excused = true;
+                slot.was_already_down = true;
                 slot.ready = None;
             }
         }

@@ -59,7 +59,8 @@ impl Ledger {
                 .chain(spec.eligible(&self.listed));
             eligible.map(NodeId::new).any(is_other)
         };
-        // A single replica could not start without a pinned database, and only a safe place would excuse that.
+        // A single replica could not start without a pinned database, and only a safe place would
+        // permit that.
         let has_pinned = down.gathered().any(|(_, one)| {
             !one.is_vendor && one.spec.as_ref().is_some_and(|spec| !has_other_node(spec))
         });
@@ -76,7 +77,7 @@ impl Ledger {
             .filter(|(key, service)| {
                 (service.total() > 1 || must_precede(service))
                     && service.is_awaitable()
-                    && !self.waived.contains_key(*key)
+                    && !self.accepted_down.contains_key(*key)
                     && self.has_stable_replica(down, key)
                     && service.spec.as_ref().is_some_and(|spec| {
                         spec.always_replaces(self.timeout) && has_other_node(spec)
@@ -102,7 +103,7 @@ impl Ledger {
         entry.map_or(least, |entry| entry.probation().max(least))
     }
 
-    /// Returns whether a service has failed without an excuse on another node, and is not ready there.
+    /// Returns whether a service has failed conclusively on another node, and is not ready there.
     fn has_broken_node(&self, id: &EntryId, now: &Workload) -> bool {
         self.failing(id).iter().any(|(node, key)| {
             !now.ready.contains_key(node.as_ref())
@@ -157,7 +158,7 @@ impl Canaries {
         let mut working = Vec::new();
         let mut without_room = Vec::new();
         for id in self.entries() {
-            if ledger.waived.contains_key(&id.1) {
+            if ledger.accepted_down.contains_key(&id.1) {
                 continue;
             }
             let state = match ledger
@@ -167,7 +168,7 @@ impl Canaries {
                 Some(Ok(Some(now))) if now.desired >= self.down.workloads[&id.1].total().min(2) => {
                     ledger.watch_targets(&self.targets(now), services);
                     // The test can wait until the failures are conclusive.
-                    ledger.end_excuse(&id.1);
+                    ledger.end_attribution(&id.1);
                     self.state(ledger, &id, now, elapsed, time)
                 }
                 // Its owner has removed it, or scaled it down.
@@ -260,7 +261,7 @@ impl Canaries {
     fn targets<'w>(&self, now: &'w Workload) -> Vec<&'w Slot> {
         let is_elsewhere = |slot: &&Slot| {
             slot.attempt.is_some()
-                && !slot.is_excused
+                && !slot.was_already_down
                 && !slot.node.is_empty()
                 && slot.node != self.down.id().as_ref()
         };
@@ -287,7 +288,7 @@ impl Canaries {
         evidence: &dyn Evidence,
         time: Instant,
     ) -> Findings {
-        let mut findings = ledger.findings_on_move(id, evidence, time);
+        let mut findings = ledger.judge_move(id, evidence, time);
         findings.truncate(1);
         if let Some(now) = ledger.seen(id, evidence)
             && let Some(slot) = self.targets(now).iter().find(|slot| slot.ready.is_some())
@@ -304,7 +305,7 @@ impl Canaries {
 
 /// Says why a canary has failed.
 fn explain(ledger: &mut Ledger, id: &EntryId, evidence: &dyn Evidence, time: Instant) -> Findings {
-    let mut findings = ledger.findings_on_move(id, evidence, time);
+    let mut findings = ledger.judge_move(id, evidence, time);
     let shortfall = match ledger.seen(id, evidence) {
         Some(now) if ledger.trust(now) != Trust::Trusted && !ledger.fails_conclusively(id) => {
             Some(ledger.describe_doubts(&ledger.doubts(now)).about(now))

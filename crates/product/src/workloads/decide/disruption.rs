@@ -8,7 +8,7 @@ use crate::workloads::ids::{NodeId, WorkloadKey};
 
 #[derive(Default)]
 pub(crate) struct PlannedDisruption {
-    /// The announced outages, by the key of the workload. They permit a stop, and excuse no loss.
+    /// The announced outages, by the key of the workload. They permit a stop, but no loss.
     pub(crate) outages: BTreeMap<WorkloadKey, Outage>,
     /// The number of replicas that can return, if the plan has said that the others will not.
     pub(crate) limits: BTreeMap<WorkloadKey, usize>,

@@ -5,7 +5,7 @@ use tokio::time::Instant;
 use super::baseline::Baseline;
 use super::findings::Evidence;
 use super::ledger::{Ledger, NodeEntry, scope};
-use super::record::{Entry, Excuse};
+use super::record::{DependencyOutage, Entry};
 use super::shortfall::Shortfall;
 use super::sightings::PROVEN;
 use super::verdict::SETTLE_TIME;
@@ -33,7 +33,7 @@ impl Ledger {
             let scope = scope(now, node);
             let has_had_downtime = self.baselines.contains_key(&scope);
             let baseline = self.baseline(now, node);
-            baseline.excuse(now);
+            baseline.mark_already_down(now);
             let away = Vec::from_iter(away.iter().filter_map(|node_ref| now.node_name(node_ref)));
             let uptimes = self
                 .sightings
@@ -64,11 +64,11 @@ impl Ledger {
                     let has_finished = exit.error.is_none()
                         && baseline.may_finish
                         && (has_returned || !baseline.must_last);
-                    let is_own_fault = is_erratic || slot.is_excused || uptime >= PROVEN;
+                    let is_own_fault = is_erratic || slot.was_already_down || uptime >= PROVEN;
                     if has_had_downtime && !has_finished && !is_own_fault {
-                        let excuse = self.excuse(&now.key(), exit, time);
+                        let outage = self.attribute_to_outage(&now.key(), exit, time);
                         if let Some(node) = node {
-                            self.add_failure(&node, now, exit, &baseline, excuse);
+                            self.add_failure(&node, now, exit, &baseline, outage);
                         }
                     }
                 }
@@ -79,7 +79,8 @@ impl Ledger {
 
     /// Returns the entries that a returned node waits for: its `own`, and those of the changed nodes on which
     /// its replicas have failed. A repair waits only for its own, so that the next node can follow.
-    pub(crate) fn awaited(
+    /// It opens entries on the nodes to which its unready pods have moved instead.
+    pub(crate) fn prepare_wait(
         &mut self,
         node: &NodeId,
         own: &[EntryId],
@@ -206,19 +207,19 @@ impl Ledger {
         now: &Workload,
         exit: &Exit,
         baseline: &Baseline,
-        excuse: Option<Excuse>,
+        outage: Option<DependencyOutage>,
     ) {
         let key = now.key();
         // A notice can be months old, and must not turn every crash since then into a fault of the change.
         if exit.is_old && self.nodes.keys().all(|one| self.entry(one, &key).is_none()) {
             return;
         }
-        if excuse.is_none() {
+        if outage.is_none() {
             self.withdraw_proof(&key, exit);
         }
         let current = self.statuses.downtimes().find(|down| down.stops(&key));
-        let downtime = match &excuse {
-            Some(excuse) => Some(excuse.downtime.clone()),
+        let downtime = match &outage {
+            Some(outage) => Some(outage.downtime.clone()),
             None => current.map(|down| down.id().clone()),
         };
         let agents = self.nodes[node].starting_agents();
@@ -229,11 +230,11 @@ impl Ledger {
         // A successor is trusted once it has lived twice as long.
         let probation = PROVEN.min(exit.lifetime.unwrap_or_default() * 2);
         relapse.seconds = relapse.seconds.max(probation.as_secs() as u16);
-        relapse.count(&exit.attempt, excuse.as_ref());
+        relapse.count(&exit.attempt, outage.as_ref());
         if now.kind == Kind::Replicated && !relapse.is_inconclusive() {
             relapse.missed = agents;
         }
-        entry.excuse = excuse;
+        entry.dependency_outage = outage;
         relapse.error = Some(match &exit.error {
             Some(error) => error.chars().take(MAX_ERROR).collect(),
             None if now.is_service() && baseline.has_health_check => {
@@ -266,7 +267,7 @@ impl Ledger {
         let entry = match recent(
             self.nodes
                 .get(node)
-                .filter(|one| !one.exempt.contains(&key))?,
+                .filter(|one| !one.uncounted.contains(&key))?,
         ) {
             Some(own) => own,
             None if now.kind.is_local() => return None,

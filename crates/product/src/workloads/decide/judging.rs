@@ -70,7 +70,7 @@ impl Ledger {
         let Ok(Some(now)) = evidence.seen(id, &entry) else {
             return;
         };
-        entry.excuse = None;
+        entry.dependency_outage = None;
         // Failures count until a replica stays ready on the node.
         if now.ready_on(&node_entry.node_ref) > 0 {
             entry.relapse = None;
@@ -153,19 +153,19 @@ impl Ledger {
     /// Once the run has continued without a workload, the other nodes wait only briefly for it. All other
     /// workloads keep their time, because they may just be slow.
     pub(crate) fn timeout_for(&self, key: &WorkloadKey) -> Duration {
-        if self.waived.contains_key(key) && !self.disruption.limits.contains_key(key) {
+        if self.accepted_down.contains_key(key) && !self.disruption.limits.contains_key(key) {
             return self.timeout.min(SKIPPED_TIMEOUT);
         }
         self.timeout
     }
 
-    /// Closes an entry for an override.
-    pub(crate) fn waive(&mut self, (node, key): &EntryId) {
+    /// Closes an entry for an override. Later failures of the workload on its node do not count.
+    pub(crate) fn accept_down(&mut self, (node, key): &EntryId) {
         if let Some(node_entry) = self.nodes.get_mut(node)
             && let Some(entry) = node_entry.close(key)
         {
-            node_entry.exempt.insert(key.clone());
-            self.waived
+            node_entry.uncounted.insert(key.clone());
+            self.accepted_down
                 .entry(key.clone())
                 .or_insert((node.clone(), entry));
         }
@@ -174,8 +174,8 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn waived(&self) -> Vec<(NodeId, Entry)> {
-        self.waived.values().cloned().collect()
+    pub(crate) fn accepted_down(&self) -> Vec<(NodeId, Entry)> {
+        self.accepted_down.values().cloned().collect()
     }
 
     /// Notes that the wait for an entry has failed. The entry stays open.
@@ -187,7 +187,7 @@ impl Ledger {
         {
             finding.is_down = true;
         }
-        self.end_excuse(key);
+        self.end_attribution(key);
     }
 
     /// Returns the open entries for which this run has waited in vain.
@@ -245,8 +245,8 @@ impl Ledger {
         suspects.any(|name| name == self.name(node))
     }
 
-    /// Returns what is down at the end of a run, among these entries and the waived ones.
-    pub(crate) fn still_down(
+    /// Judges these entries and the accepted ones for the last time, and returns what is down.
+    pub(crate) fn judge_at_end(
         &mut self,
         ids: &[EntryId],
         evidence: &dyn Evidence,
@@ -256,7 +256,7 @@ impl Ledger {
         // The run has reported the hosts that it leaves out of service.
         down.retain(|((node, _), _)| !self.statuses.is_away(node));
         down.retain(|(_, one)| one.is_down || !one.is_starting);
-        for (key, (node, entry)) in &self.waived {
+        for (key, (node, entry)) in &self.accepted_down {
             let id = (node.clone(), key.clone());
             let mut finding = self.find(&id, entry, &[], evidence, time);
             if finding.verdict == Verdict::Lacking && self.disruption.limits.contains_key(key) {

@@ -1,4 +1,43 @@
 //! The records of all nodes, whether this run or an earlier one has opened them.
+//!
+//! # Order of calls
+//!
+//! These methods change the ledger. Several of them read what an earlier one has written, so the
+//! order matters:
+//!
+//! 1. **For each plan:** `set_timeout`; `load`, which replaces the open records; `adopt` for a
+//!    record that had to be completed. The forecast then calls `observe`, `follow_pods`, `judge`
+//!    and `drop_needless_doubts`, and ends with `set_disruption`.
+//! 2. **Before a node goes down:** `admit`, until it finds no obstacle; `permit_outage` ends a wait
+//!    for one. Then `open_record`, which fixes the baselines, so no step may have stopped anything.
+//! 3. **During its drain:** `Canaries::judge`, then `end_canaries`, then `Moves::judge`. Both
+//!    judges begin to watch the nodes that replicas move to, and may close their entries.
+//! 4. **Before its change:** `begin_change`, which forgets the failures of a different change, then
+//!    `mark_changed`. `record_new` adds the containers that have appeared since the admission.
+//! 5. **After its change:** `spare_tasks` if they have survived, then `bring_back`. Failures on the
+//!    node count only from the next `observe`. Each poll then calls `prepare_wait` and `judge`. If
+//!    the wait times out, `mark_down` keeps an entry open, and `accept_down` closes it.
+//! 6. **After its turn, also a failed one:** `release`.
+//! 7. **At the end of the run:** `judge_at_end`, then `reopen_unproven` if it was interrupted.
+//!
+//! **Every observation goes through `observe` before it is judged**, and only once. `observe` marks
+//! the replicas that were already down, measures uptimes and stores new failures; `judge` reads all
+//! three. `take_rechecks` chooses the closed entries that the next observation includes.
+//!
+//! `note_container`, `note_planned`, `set_name`, `note_return`, `set_unfinished_command`, `forget`
+//! and `forget_closed` each store one fact, and do not take part in this order.
+//!
+//! # Why a failure may not stop a run
+//!
+//! - `Slot::was_already_down`: this replica was in a crash loop before the first downtime.
+//! - `NodeEntry::uncounted`: the workload failed on this node before its change, or has an override
+//!   there. That lasts until the node is watched again while it has a ready replica or an entry.
+//! - `Entry::dependency_outage`: another workload was down, so the failures are inconclusive. That
+//!   lasts until the entry closes, or until `end_attribution`.
+//! - `Ledger::accepted_down`: the plan or an override accepts that the workload does not return.
+//!   That holds on all nodes, until the run ends.
+//!
+//! `Ledger::ever_inconclusive` permits nothing. It lists the workloads that may need a proof.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,13 +74,13 @@ pub(crate) struct Ledger {
     pub(super) stopped: BTreeSet<String>,
     /// The first entry of each workload that the plan or an override has closed, with its node. The
     /// end of the run names those that are still down.
-    pub(super) waived: BTreeMap<WorkloadKey, (NodeId, Entry)>,
+    pub(super) accepted_down: BTreeMap<WorkloadKey, (NodeId, Entry)>,
     /// The exits that this run has dealt with, by the name that the orchestrator uses for their node.
     pub(super) counted: BTreeMap<String, BTreeSet<String>>,
     /// The workloads that have had inconclusive failures, on any node.
-    pub(super) excused: BTreeSet<WorkloadKey>,
+    pub(super) ever_inconclusive: BTreeSet<WorkloadKey>,
     /// How many of those failures this run has seen on each node, changed or not.
-    pub(super) excused_exits: BTreeMap<EntryId, usize>,
+    pub(super) inconclusive_exits: BTreeMap<EntryId, usize>,
     /// The nodes on which each standalone container was seen.
     pub(super) containers: BTreeMap<WorkloadKey, BTreeSet<NodeId>>,
     /// See [`Record::crashing`].
@@ -73,7 +112,7 @@ pub(super) struct NodeEntry {
     /// When they were last checked for relapses.
     checked: Option<Instant>,
     /// The workloads whose failures here do not count: they precede the change, or have an override.
-    pub(super) exempt: BTreeSet<WorkloadKey>,
+    pub(super) uncounted: BTreeSet<WorkloadKey>,
 }
 
 /// Identifies a workload as it is read: for one node, or for all of them.
@@ -126,8 +165,8 @@ impl Ledger {
         }
         self.crashing.extend(record.crashing.iter().cloned());
         for (key, entry) in record.inconclusive.iter().chain(&record.workloads) {
-            if entry.excuse.is_some() || entry.has_inconclusive_failures() {
-                self.excused.insert(key.clone());
+            if entry.dependency_outage.is_some() || entry.has_inconclusive_failures() {
+                self.ever_inconclusive.insert(key.clone());
             }
             self.stopped.extend(entry.replicas.iter().cloned());
             if entry.kind.source() == Source::Swarm
@@ -299,7 +338,7 @@ impl Ledger {
             for (key, (entry, since)) in std::mem::take(&mut node_entry.closed) {
                 if entry.kind.is_per_node()
                     && time < since + UNPROVEN
-                    && !node_entry.exempt.contains(&key)
+                    && !node_entry.uncounted.contains(&key)
                 {
                     node_entry.record.workloads.entry(key).or_insert(entry);
                 }

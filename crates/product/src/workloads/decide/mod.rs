@@ -1,6 +1,7 @@
 //! Decides what is recorded, what has returned, and which node may go down. Nothing here does I/O.
 //!
-//! All state is in the [`Ledger`](ledger::Ledger), whose fields are private to this module. Each node has one status:
+//! All state is in the [`Ledger`](ledger::Ledger), whose fields are private to this module. Most
+//! decisions also change it, so read the [order of calls](ledger) first. Each node has one status:
 //!
 //! ```text
 //!                admit             open_record          bring_back            release
@@ -22,7 +23,7 @@
 //! | `sightings` | follows replicas from one observation to the next |
 //! | `node_status` | the statuses above |
 //! | `ledger` | the records of all nodes |
-//! | `excuses` | whether another outage may explain a failure |
+//! | `dependency_outages` | whether another outage may explain a failure |
 //! | `proof` | what must hold after such failures |
 //! | `recording`, `failures` | add downtimes and failures to the records |
 //! | `judging` | closes entries, and decides how long to wait for the others |
@@ -33,8 +34,8 @@
 pub(crate) mod admission;
 pub(crate) mod baseline;
 pub(crate) mod canary;
+mod dependency_outages;
 pub(crate) mod disruption;
-mod excuses;
 mod failures;
 pub(crate) mod findings;
 pub(crate) mod judging;

@@ -73,8 +73,8 @@ impl Moves {
     ) -> Progress {
         let mut late = BTreeMap::new();
         for id in &self.ids {
-            if !self.has_moved(ledger, id, evidence, services, time) {
-                late.insert(id.clone(), ledger.findings_on_move(id, evidence, time));
+            if !self.track_move(ledger, id, evidence, services, time) {
+                late.insert(id.clone(), ledger.judge_move(id, evidence, time));
             }
         }
         let is_over = time - self.start >= ledger.timeout.saturating_add(SETTLE_TIME * 2);
@@ -90,7 +90,7 @@ impl Moves {
         // Clients of a pinned workload cannot start before the drain ends, so the drain must not wait for them.
         let may_stay_down = |id: &EntryId| {
             !kept_down.is_empty()
-                && (ledger.is_excused(id) || is_over && !ledger.fails_conclusively(id))
+                && (ledger.fails_inconclusively(id) || is_over && !ledger.fails_conclusively(id))
                 && ledger.seen(id, evidence).is_some_and(|now| {
                     let is_first_doubt = downtimes(&ledger.doubts(now))
                         .iter()
@@ -120,7 +120,7 @@ impl Moves {
             if (has_failed || is_complete)
                 && let Some(shortfall) = ledger
                     .seen(id, evidence)
-                    .and_then(|now| ledger.describe_excuse(&id.0, now))
+                    .and_then(|now| ledger.describe_inconclusive(&id.0, now))
             {
                 findings
                     .iter_mut()
@@ -145,7 +145,7 @@ impl Moves {
         time: Instant,
     ) -> bool {
         let all_fail = late.keys().all(|id| {
-            ledger.is_excused(id)
+            ledger.fails_inconclusively(id)
                 || ledger.fails_conclusively(id)
                 || ledger
                     .seen(id, evidence)
@@ -164,8 +164,9 @@ impl Moves {
         time >= self.progress + grace
     }
 
-    /// Returns whether a workload works elsewhere, or never will. Begins to watch the nodes that try to run it.
-    fn has_moved(
+    /// Returns whether a workload works elsewhere, or never will. Otherwise, the ledger begins to
+    /// count failures on the nodes that try to run it.
+    fn track_move(
         &self,
         ledger: &mut Ledger,
         id: &EntryId,
@@ -210,7 +211,7 @@ impl Moves {
         let has_no_room = targets.is_empty()
             && time >= self.start + SETTLE_TIME
             && ledger.failing(id).is_empty()
-            && !ledger.is_excused(id);
+            && !ledger.fails_inconclusively(id);
         // This drain may be the only test of an unproven service, so all its replicas must have a result.
         let has_result = match ledger.trust(now) {
             Trust::Trusted => true,
@@ -244,7 +245,7 @@ impl Ledger {
             .flat_map(|one| one.gathered())
             .filter(|(key, one)| {
                 let may_stop = self.disruption.outages.get(*key) == Some(&Outage::Always)
-                    || self.waived.contains_key(*key);
+                    || self.accepted_down.contains_key(*key);
                 one.total() > 1 && !one.is_service() && !may_stop
             });
         paced.map(|(key, one)| (key.clone(), one.clone())).collect()
@@ -284,14 +285,14 @@ impl Ledger {
     }
 
     /// Describes a workload that has left `node`, if only inconclusive failures have followed.
-    pub(crate) fn describe_excuse(&self, node: &NodeId, now: &Workload) -> Option<Shortfall> {
-        let excuse = self.entry(node, &now.key())?.excuse.as_ref();
-        let is_doubted = excuse.is_some() || self.trust(now) == Trust::DoubtedTwice;
+    pub(crate) fn describe_inconclusive(&self, node: &NodeId, now: &Workload) -> Option<Shortfall> {
+        let outage = self.entry(node, &now.key())?.dependency_outage.as_ref();
+        let is_doubted = outage.is_some() || self.trust(now) == Trust::DoubtedTwice;
         if !is_doubted || self.fails_conclusively(&(node.clone(), now.key())) {
             return None;
         }
         let mut doubt = self.describe_doubts(&self.doubts(now));
-        let missed = excuse.into_iter().flat_map(|one| &one.down);
+        let missed = outage.into_iter().flat_map(|one| &one.down);
         doubt.missed.extend(missed.map(String::as_str));
         let exits = now
             .slots
@@ -315,8 +316,9 @@ impl Ledger {
         }
     }
 
-    /// Returns the findings on a workload that has yet to move: those of the nodes on which it fails, if any.
-    pub(super) fn findings_on_move(
+    /// Judges a workload that has yet to move, on the nodes on which it fails, if any. Like
+    /// [`Self::judge`], this may close their entries.
+    pub(super) fn judge_move(
         &mut self,
         id: &EntryId,
         evidence: &dyn Evidence,
@@ -339,9 +341,10 @@ impl Ledger {
         evidence.seen(id, self.entry(&id.0, &id.1)?).ok()?
     }
 
-    fn is_excused(&self, id: &EntryId) -> bool {
+    /// Returns whether a workload has failed, and an outage of another one may explain that.
+    fn fails_inconclusively(&self, id: &EntryId) -> bool {
         self.entry(&id.0, &id.1)
-            .is_some_and(|one| one.excuse.is_some())
+            .is_some_and(|one| one.dependency_outage.is_some())
             && !self.fails_conclusively(id)
     }
 

@@ -35,8 +35,8 @@ pub(crate) enum Trust {
     Trusted,
     /// It has failed in one downtime. The next host may test the change.
     DoubtedOnce,
-    /// It has failed in several. If each node has a single replica of something, a bad change would be excused on
-    /// all of them, so the run fails without a proof.
+    /// It has failed in several. If each node has a single replica of something, a bad change would
+    /// fail inconclusively on all of them, so the run fails without a proof.
     DoubtedTwice,
 }
 
@@ -57,7 +57,7 @@ impl Ledger {
 
     /// Returns whether the records alone show a service that is doubted twice. It may have a proof by now.
     pub(crate) fn has_repeated_doubts(&self) -> bool {
-        self.excused.iter().any(|key| {
+        self.ever_inconclusive.iter().any(|key| {
             let stored = self
                 .nodes
                 .values()
@@ -70,7 +70,7 @@ impl Ledger {
     pub(super) fn doubts(&self, now: &Workload) -> Doubts<'_> {
         let key = now.key();
         let mut doubts = Vec::new();
-        if !self.excused.contains(&key) {
+        if !self.ever_inconclusive.contains(&key) {
             return doubts;
         }
         // Failures on a node that has yet to change say nothing about the change.
@@ -107,7 +107,7 @@ impl Ledger {
     /// Clears the inconclusive entries of a workload for which `now` shows a proof.
     pub(super) fn clear_proven(&mut self, now: &Workload) {
         let key = now.key();
-        if !self.excused.contains(&key) {
+        if !self.ever_inconclusive.contains(&key) {
             return;
         }
         let proofs = self.nodes.values().filter_map(|node_entry| {
@@ -234,7 +234,7 @@ impl Ledger {
             let missed = missed(&doubts);
             let drawbacks = |node: &&NodeId| {
                 // The replicas would leave a node that the swarm avoids, and gather on an unchanged one.
-                let exits = self.excused_exits.get(&((*node).clone(), now.key()));
+                let exits = self.inconclusive_exits.get(&((*node).clone(), now.key()));
                 // A second outage would make this test inconclusive, too.
                 let mut stopped = services.values().filter(|one| {
                     !one.is_vendor && one.id != now.id && one.ready.keys().eq([node.as_ref()])
@@ -267,9 +267,9 @@ impl Ledger {
         services: &'s Workloads,
     ) -> impl Iterator<Item = (&'s Workload, Doubts<'_>)> {
         let all = self
-            .excused
+            .ever_inconclusive
             .iter()
-            .filter(|key| !self.waived.contains_key(*key))
+            .filter(|key| !self.accepted_down.contains_key(*key))
             .filter_map(|key| services.get(key));
         all.map(|now| (now, self.doubts(now)))
             .filter(|(_, doubts)| !doubts.is_empty())

@@ -71,13 +71,13 @@ pub(crate) struct Entry {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_last: bool,
     /// Set from its first inconclusive failure on any node until the entry closes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) excuse: Option<Excuse>,
+    #[serde(default, rename = "excuse", skip_serializing_if = "Option::is_none")]
+    pub(crate) dependency_outage: Option<DependencyOutage>,
 }
 
 /// An outage of other workloads, which may explain why replicas fail.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Excuse {
+pub(crate) struct DependencyOutage {
     /// The node whose downtime has caused it.
     pub(crate) downtime: NodeId,
     /// The names of those workloads.
@@ -202,7 +202,7 @@ impl Record {
 
 impl Entry {
     /// Returns what must return after a downtime of `node_ref`, from a fresh observation. `baseline` has
-    /// already excused the replicas of `now` that were down.
+    /// already marked the replicas of `now` that were down.
     pub(crate) fn before_downtime(
         now: &Workload,
         node_ref: &NodeRef,
@@ -224,7 +224,7 @@ impl Entry {
                 && now.kind != Kind::DaemonSet
                 && !now.is_vendor
                 && !now.is_periodic,
-            excuse: None,
+            dependency_outage: None,
             replicas,
             baseline: Some(baseline.clone()),
             relapse: None,
@@ -262,13 +262,13 @@ impl Entry {
 }
 
 impl Relapse {
-    pub(super) fn count(&mut self, attempt: &str, excuse: Option<&Excuse>) {
-        if let Some(excuse) = excuse {
+    pub(super) fn count(&mut self, attempt: &str, outage: Option<&DependencyOutage>) {
+        if let Some(outage) = outage {
             if self.downtimes.is_empty() {
                 self.unexplained.clone_from(&self.attempts);
             }
-            self.downtimes.insert(excuse.downtime.clone());
-            self.missed.extend(excuse.down.iter().cloned());
+            self.downtimes.insert(outage.downtime.clone());
+            self.missed.extend(outage.down.iter().cloned());
         } else if self.is_inconclusive() {
             self.unexplained.insert(attempt.to_owned());
         }

@@ -64,7 +64,7 @@ impl Ledger {
         let mut others = Vec::from_iter(self.nodes.values().filter(|one| {
             !self.statuses.is_away(one.id())
                 && one.has_change
-                && one.exempt.iter().all(|key| !down.stops(key))
+                && one.uncounted.iter().all(|key| !down.stops(key))
                 && one.record.change == down.change
         }));
         others.sort_by_cached_key(|one| one.closed.values().map(|(_, time)| *time).max());
@@ -119,16 +119,17 @@ impl Ledger {
             // An exit with 0 may come from a restart of the engine, unless its successor is not ready either.
             let is_pending = now.slots_on(node_ref).any(Slot::is_pending);
             // Replicas that have only missed a dependency must not hide what the change does here.
-            let is_own_fault = |exit: &Exit| exit.is_rejected || !self.excused.contains(key);
+            let is_own_fault =
+                |exit: &Exit| exit.is_rejected || !self.ever_inconclusive.contains(key);
             let failures = now.exits_on(node_ref).filter(|exit| {
                 is_own_fault(exit)
                     && (is_pending || exit.error.is_some())
                     && !self.stopped.contains(&exit.attempt)
             });
             if now.ready_on(node_ref) > 0 || node_entry.record.workloads.contains_key(key) {
-                node_entry.exempt.remove(key);
+                node_entry.uncounted.remove(key);
             } else if failures.count() >= REPEATED {
-                node_entry.exempt.insert(key.clone());
+                node_entry.uncounted.insert(key.clone());
             }
         }
         node_entry.record.earlier = Some(earlier);
@@ -176,7 +177,7 @@ impl Ledger {
             .filter_map(|one| one.record.workloads.get(&key));
         entry.ready = others.map(|one| one.ready).fold(entry.ready, usize::max);
         if let Some(limit) = self.disruption.limits.get(&key) {
-            self.waived
+            self.accepted_down
                 .entry(key)
                 .or_insert_with(|| (node.clone(), entry.clone()));
             entry.ready = entry.ready.min(*limit);

@@ -79,8 +79,8 @@ pub(crate) async fn finish_all(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Re
 pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let state = &*cx.run.cache::<State>();
     let deferred = state.session().deferred.take();
-    let has_waived = !state.ledger().waived().is_empty();
-    if state.session().changed.is_empty() && !has_waived {
+    let has_accepted = !state.ledger().accepted_down().is_empty();
+    if state.session().changed.is_empty() && !has_accepted {
         return deferred.map_or(Ok(()), Err);
     }
     let mut down = timeout(READ_TIMEOUT, Box::pin(still_down(cx, state, hosts)))
@@ -123,14 +123,14 @@ async fn still_down(cx: &Context<ClusterDomain>, state: &State, hosts: &Hosts) -
     if cx.run.protects_workloads() {
         wanted = wanted.with_recent(state, usize::MAX);
     }
-    let waived = state.ledger().waived();
-    for (node, entry) in &waived {
+    let accepted_down = state.ledger().accepted_down();
+    for (node, entry) in &accepted_down {
         wanted.add(&state.ledger().node_ref(node), entry);
     }
     let poller = Poller::connect(cx, state, hosts, Sources::default(), wanted).await;
     let view = poller.poll().await;
     let ids = open();
-    let down = state.ledger().still_down(&ids, &view, Instant::now());
+    let down = state.ledger().judge_at_end(&ids, &view, Instant::now());
     drop(view);
     if matches!(
         cx.stop.reason(),

@@ -436,7 +436,7 @@ impl Downtime {
             // Only the next observation counts the failures on the node.
             return None;
         }
-        Some(state.ledger().awaited(id, own, view))
+        Some(state.ledger().prepare_wait(id, own, view))
     }
 
     /// Returns why an observation cannot be trusted. An orchestrator lists a replica that has ended as

@@ -98,7 +98,7 @@ pub(crate) async fn explain_stall(
     let stalled = Vec::from_iter(paced.values().filter_map(|now| {
         let ledger = state.ledger();
         ledger
-            .describe_excuse(&node, now)
+            .describe_inconclusive(&node, now)
             .or_else(|| ledger.describe_lag(now))
     }));
     let names = stalled.iter().map(|one| one.name.as_str());

@@ -244,7 +244,8 @@ pub(super) fn give_up(
     let state = cx.run.cache::<State>();
     let failure = failure(&cx.run, title, late);
     let consequence = if is_overridden(&cx.run) {
-        late.iter().for_each(|(id, _)| state.ledger().waive(id));
+        late.iter()
+            .for_each(|(id, _)| state.ledger().accept_down(id));
         "continuing"
     } else {
         late.iter().for_each(|(id, _)| state.ledger().mark_down(id));

@@ -55,7 +55,7 @@ fn a_node_causes_no_outage_that_the_plan_has_not_announced() {
         ("announced for a restart", |run| announce(run, Outage::WithoutDrain), GATHERED, "admitted"),
         ("but not for a drain", |run| { announce(run, Outage::WithoutDrain); drain_without_canary(run) }, GATHERED, "final: …, and the plan did not announce its outage"),
         ("a canary avoids it", |run| run.interruption = Interruption::Drain, GATHERED, "admitted"),
-        ("overridden", |run| { changed(run); run.ledger.waive(&(w1(), web())) }, GATHERED, "admitted"),
+        ("overridden", |run| { changed(run); run.ledger.accept_down(&(w1(), web())) }, GATHERED, "admitted"),
         ("not announced", |_| (), GATHERED, "final: …, and the plan did not announce its outage"),
         ("two other nodes", down, HEALTHY, "admitted"),
         ("one other node", |run| { run.nodes = workers(3); down(run) }, HEALTHY, "queued: the service `web` needs two other nodes in service"),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::ledger::{Ledger, NodeEntry};
-use super::record::{Entry, Excuse};
+use super::record::{DependencyOutage, Entry};
 use super::verdict::Verdict;
 use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::model::Exit;
@@ -25,21 +25,21 @@ impl Ledger {
     }
 
     /// Returns whether a container runs on several nodes. Such an agent stops in every downtime, so it would
-    /// excuse every failure.
+    /// explain every failure.
     pub(super) fn is_agent(&self, key: &WorkloadKey) -> bool {
         self.containers
             .get(key)
             .is_some_and(|nodes| nodes.len() > 1)
     }
 
-    /// Returns the outage that may explain a new failure of a workload. That outage then explains its further
-    /// failures, too, until the workload is back.
-    pub(super) fn excuse(
+    /// Returns the outage that may explain a new failure of a workload, and stores it in the open
+    /// entries. It then explains further failures, too, until the workload is back.
+    pub(super) fn attribute_to_outage(
         &mut self,
         key: &WorkloadKey,
         exit: &Exit,
         time: Instant,
-    ) -> Option<Excuse> {
+    ) -> Option<DependencyOutage> {
         // No dependency explains a missing mount.
         if exit.is_rejected {
             return None;
@@ -48,17 +48,17 @@ impl Ledger {
         let ongoing = self
             .nodes
             .keys()
-            .find_map(|node| self.entry(node, key)?.excuse.clone());
-        let excuse = ongoing.or_else(|| self.outage_besides(key, time))?;
-        self.excused.insert(key.clone());
+            .find_map(|node| self.entry(node, key)?.dependency_outage.clone());
+        let outage = ongoing.or_else(|| self.outage_besides(key, time))?;
+        self.ever_inconclusive.insert(key.clone());
         let node = NodeId::new(&exit.node);
         *self
-            .excused_exits
+            .inconclusive_exits
             .entry((node.clone(), key.clone()))
             .or_default() += 1;
         for (id, NodeEntry { record, .. }) in &mut self.nodes {
             if let Some(entry) = record.workloads.get_mut(key) {
-                entry.excuse = Some(excuse.clone());
+                entry.dependency_outage = Some(outage.clone());
             }
             // A later run would count the exit again, and would no longer see the outage.
             if (*id == node || record.predecessors.contains_key(&node))
@@ -67,22 +67,22 @@ impl Ledger {
                 earlier.insert(exit.attempt.clone());
             }
         }
-        Some(excuse)
+        Some(outage)
     }
 
     /// Lets further failures be inconclusive only if another workload is still down.
-    pub(super) fn end_excuse(&mut self, key: &WorkloadKey) {
+    pub(super) fn end_attribution(&mut self, key: &WorkloadKey) {
         for entry in self
             .nodes
             .values_mut()
             .filter_map(|one| one.record.workloads.get_mut(key))
         {
-            entry.excuse = None;
+            entry.dependency_outage = None;
         }
     }
 
     /// Returns the outage of the workloads other than `key` whose last replicas a downtime has stopped.
-    fn outage_besides(&self, key: &WorkloadKey, time: Instant) -> Option<Excuse> {
+    fn outage_besides(&self, key: &WorkloadKey, time: Instant) -> Option<DependencyOutage> {
         let last_return = self
             .nodes
             .values()
@@ -117,7 +117,7 @@ impl Ledger {
             down.extend(others.map(|(_, entry)| (node, entry)));
         }
         let (downtime, _) = *down.first()?;
-        Some(Excuse {
+        Some(DependencyOutage {
             downtime: downtime.clone(),
             down: names(down.into_iter().map(|(_, entry)| entry)),
         })
@@ -125,8 +125,8 @@ impl Ledger {
 }
 
 impl NodeEntry {
-    /// Returns the names of the agents that are still starting on the node. They excuse nothing, because
-    /// almost every downtime stops one, but a stop names them.
+    /// Returns the names of the agents that are still starting on the node. They explain nothing,
+    /// because almost every downtime stops one, but a stop names them.
     pub(super) fn starting_agents(&self) -> BTreeSet<String> {
         let agents = self.record.workloads.iter().filter(|(key, entry)| {
             entry.kind.is_per_node()
