@@ -1,5 +1,6 @@
 //! The interface between a product and the manager: fact types, observation and safety rules.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -90,8 +91,8 @@ pub trait Domain: Send + Sync + Sized + 'static {
         None
     }
 
-    /// Returns the warnings about the facts that apply to every command with a plan. Pure.
-    fn cautions(_hosts: &Hosts<Self>) -> Vec<Finding> {
+    /// Returns the warnings that put all other findings into context, and so come first. Pure.
+    fn cautions(_run: &Self::Run, _facts: &BTreeMap<HostId, Self::Facts>) -> Vec<Finding> {
         Vec::new()
     }
 

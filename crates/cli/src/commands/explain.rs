@@ -170,7 +170,9 @@ fn guide(check: CheckId) -> &'static str {
         ClusterName => "safety.md#the-cluster-name",
         NodeRole | MkeDemotion => "change.md#change-a-role",
         NodeInactive | ManagerInactive => "change.md#take-a-node-out-for-repairs",
-        LeftDrained => "upgrade.md#after-a-failure-or-ctrl-c",
+        LeftDrained | UnfinishedRoll | FailedCommand | NothingToResume => {
+            "upgrade.md#after-a-failure-or-ctrl-c"
+        }
         PendingHooks => "configuration.md#maintenance-hooks",
         UnlistedNode | ListedNode => "change.md#remove-a-node",
         OldNode => "change.md#replace-a-dead-host",

@@ -6,13 +6,12 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use config::{Reads, Suggest};
 use phase::event::NextCommand;
+use phase::fold::some;
 use phase::{Ending, HostId, Mode};
 use product::commands::roll::roll;
-use product::maintenance::hooks::IDLE_COMMAND;
-use product::maintenance::roll::Remaining;
+use product::maintenance::roll::progress::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run, RunInputs};
-use product::workloads::{self, Hold};
 
 use crate::error::CliError;
 use crate::hosts::selection;
@@ -48,6 +47,9 @@ pub(crate) struct RollArguments {
     pub(crate) only: Vec<String>,
     #[command(flatten)]
     pub(crate) work: RollWork,
+    /// Continue an unfinished roll with the same command, and skip the hosts that are done
+    #[arg(long)]
+    pub(crate) resume: bool,
     /// Skip confirmation; required without a terminal
     #[arg(long, short = 'y')]
     pub(crate) yes: bool,
@@ -136,6 +138,8 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
                 is_elevated: work.sudo,
                 timeout: work.command_timeout.unwrap_or(COMMAND_TIMEOUT),
                 reboots: work.reboot,
+                resumes: arguments.resume,
+                operator: world.owner.clone(),
                 own_boot_id: world.boot_id.clone(),
             }),
             ..RunInputs::default()
@@ -205,149 +209,30 @@ fn check_program(masked: &[String]) -> Result<(), CliError> {
     Err(CliError::Usage(message.to_owned()).hint(hint))
 }
 
-/// Returns the commands that complete an incomplete run.
+/// Returns the command that completes an incomplete run, if there is one.
 fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
-    let mut remaining = Remaining::of(run);
-    let selected = run.ids().filter(|id| run.may_change(*id));
-    let mut next = Vec::new();
-    if remaining.untouched.len() == selected.count() {
-        return next;
+    let remaining = Remaining::of(run);
+    if remaining.hosts.is_empty() {
+        return Vec::new();
     }
-    let names = |hosts: &[HostId]| Vec::from_iter(hosts.iter().map(|id| run.name(*id))).join(", ");
-    if !remaining.unready.is_empty() {
-        next.push(NextCommand {
+    let names = |hosts: &[HostId]| hosts.iter().map(|id| run.name(*id)).collect::<Vec<_>>();
+    let hosts = names(&remaining.hosts);
+    let unfinished = format!("The roll is unfinished on {}", some(&hosts));
+    if !remaining.outside_channel.is_empty() {
+        return vec![NextCommand {
             why: format!(
-                "Rolled, but not confirmed ready and possibly still drained: {}. Check first",
-                names(&remaining.unready)
+                "{unfinished}. Correct its command, which has taken the engine of {} out of its \
+                 channel. Check first",
+                some(&names(&remaining.outside_channel))
             ),
             command: run.config.command_line(Suggest::Status),
-        });
-    }
-    if !remaining.outside_channel.is_empty() {
-        let mut why = format!(
-            "The engine version is outside its channel on {}. ",
-            names(&remaining.outside_channel)
-        );
-        let unrolled = [remaining.failed, remaining.unrebooted, remaining.untouched].concat();
-        if !unrolled.is_empty() {
-            why = format!(
-                "{why}Correct the command before you roll {}. ",
-                names(&unrolled)
-            );
-        }
-        next.push(NextCommand {
-            why: format!("{why}Check first"),
-            command: run.config.command_line(Suggest::Status),
-        });
-        return next;
-    }
-    if !remaining.unmounted.is_empty() {
-        let unmounted = names(&remaining.unmounted);
-        let then = postpone_untouched(run, &mut remaining);
-        next.push(NextCommand {
-            why: format!("The file systems of {unmounted} must be back first. {then}To see which nodes are still drained"),
-            command: run.config.command_line(Suggest::Status),
-        });
-    }
-    // The remaining hosts get no command of their own if it would be refused.
-    let mut retry =
-        "The command has not succeeded on these hosts. Check them; to run it there again"
-            .to_owned();
-    match workloads::hold(run) {
-        None => {}
-        Some(Hold::NeedsHost(_)) if remaining.untouched.is_empty() => {}
-        Some(Hold::NeedsHost(workloads)) if !remaining.failed.is_empty() => {
-            let failed = names(&remaining.failed);
-            retry = format!(
-                "The command has not succeeded on {failed}, which these workloads need: {workloads}. \
-                 Check {failed}; to run it there again, and then on the remaining hosts"
-            );
-            remaining.failed.append(&mut remaining.untouched);
-        }
-        Some(Hold::Down(workloads) | Hold::NeedsHost(workloads)) => {
-            let then = postpone_untouched(run, &mut remaining);
-            remaining.out_of_service.clear();
-            next.push(NextCommand {
-                why: format!("These workloads must be back first: {workloads}. {then}To check"),
-                command: run.config.command_line(Suggest::Status),
-            });
-        }
+        }];
     }
     let work = RollWork {
         reboot: arguments.work.reboot || remaining.needs_reboots,
         program: run.config.masked_command(&arguments.work.program),
         ..arguments.work.clone()
     };
-    let reboot = RollWork {
-        reboot: true,
-        ..RollWork::default()
-    };
-    let idle = RollWork {
-        program: vec![IDLE_COMMAND.to_owned()],
-        ..RollWork::default()
-    };
-    let repeated = [
-        &remaining.failed,
-        &remaining.unrebooted,
-        &remaining.untouched,
-    ];
-    let mut rolled = remaining.out_of_service.clone();
-    rolled.retain(|id| !repeated.iter().any(|hosts| hosts.contains(id)));
-    let groups = [
-        (
-            "These hosts were rolled, but are still out of service. Correct the cause; to run their hooks again",
-            &rolled,
-            &idle,
-        ),
-        (retry.as_str(), &remaining.failed, &work),
-        (
-            "The command has succeeded on these hosts, but no reboot was seen. To reboot them",
-            &remaining.unrebooted,
-            &reboot,
-        ),
-        (
-            match work.reboot == arguments.work.reboot {
-                true => "To continue with the remaining hosts",
-                false => "To continue with the remaining hosts, and also reboot them",
-            },
-            &remaining.untouched,
-            &work,
-        ),
-    ];
-    for (title, hosts, work) in groups {
-        if !hosts.is_empty() {
-            next.push(resume(run, arguments, title, hosts, work));
-        }
-    }
-    next
-}
-
-/// Removes the untouched hosts, so that they get no command, and returns a sentence that names them.
-fn postpone_untouched(run: &Run, remaining: &mut Remaining) -> String {
-    let names: Vec<_> = remaining
-        .untouched
-        .drain(..)
-        .map(|id| run.name(id))
-        .collect();
-    if names.is_empty() {
-        return String::new();
-    }
-    format!(
-        "Then roll the remaining hosts, with `--only {}`. ",
-        names.join(",")
-    )
-}
-
-/// Returns the command that does `work` on `hosts`. If it cannot be pasted, its title says what to
-/// do instead.
-fn resume(
-    run: &Run,
-    arguments: &RollArguments,
-    title: &str,
-    hosts: &[HostId],
-    work: &RollWork,
-) -> NextCommand {
-    let names: Vec<&str> = hosts.iter().map(|id| run.name(*id)).collect();
     let options = RunOptions {
         break_lock: false,
         ..arguments.run.clone()
@@ -357,17 +242,25 @@ fn resume(
         words.extend(["--notify".to_owned(), notify.clone()]);
     }
     words.extend(arguments.yes.then(|| "--yes".to_owned()));
+    words.extend(remaining.is_recorded.then(|| "--resume".to_owned()));
     words.extend(work.words());
+    let (only, mut added) = if remaining.is_recorded {
+        let only = arguments.only.iter().map(String::as_str);
+        (only.collect(), "--resume".to_owned())
+    } else {
+        (hosts.clone(), format!("--only {}", hosts.join(",")))
+    };
+    let mut why = format!("{unfinished}. Correct any errors above. To continue");
+    if work.reboot != arguments.work.reboot {
+        why.push_str(" with reboots");
+        added.push_str(" --reboot");
+    }
+    if !work.program.iter().all(|word| is_pasteable(word)) {
+        why = format!("{why}, {REPEAT_ORIGINAL} with `{added}`");
+    }
     let command = run.config.command_line(Suggest::Roll {
-        only: &names,
+        only: &only,
         options: &words,
     });
-    let mut why = title.to_owned();
-    if !work.program.iter().all(|word| is_pasteable(word)) {
-        let only = names.join(",");
-        let adds_reboot = work.reboot && !arguments.work.reboot;
-        let reboot = if adds_reboot { " --reboot" } else { "" };
-        why = format!("{why}, {REPEAT_ORIGINAL} with `--only {only}{reboot}`");
-    }
-    NextCommand { why, command }
+    vec![NextCommand { why, command }]
 }

@@ -132,6 +132,7 @@ impl Suggest<'_> {
                 let words = backup.into_iter().chain(options.iter().copied());
                 ("restore", words.map(str::to_owned).collect())
             }
+            Self::Roll { only: [], .. } => ("roll", vec![]),
             Self::Roll { only, .. } => ("roll", option("only", &only.join(","))),
             Self::SaveFacts { file } => ("plan", option("facts", file)),
             Self::SavePlan { file, .. } => ("plan", option("out", file)),

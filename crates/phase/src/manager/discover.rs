@@ -61,9 +61,6 @@ impl<D: Domain> Manager<D> {
         if matches!(source, Source::Hosts) && outcome.may_continue(cx) {
             self.enter_route(cx, options, outcome).await;
         }
-        for finding in D::cautions(&outcome.report.hosts) {
-            warn_once(cx, outcome, finding.into_failure(&cx.roster));
-        }
         let has_hops = outcome.route.len() > 1;
         if options.mode == Mode::Observe
             || !outcome.may_continue(cx)
@@ -247,10 +244,15 @@ impl<D: Domain> Manager<D> {
                 Err(failure) => drop(failed.insert(host, failure)),
             }
         }
+        let already_excluded = excluded.len();
+        drop(running);
+        for finding in D::cautions(&cx.run, &facts) {
+            warn_once(cx, outcome, finding.into_failure(&cx.roster));
+        }
         let mut budget = match options.mode {
             // A plan for the remaining hosts is still useful.
             Mode::Plan => usize::MAX,
-            Mode::Observe | Mode::Run => options.allow_unreachable.saturating_sub(excluded.len()),
+            Mode::Observe | Mode::Run => options.allow_unreachable.saturating_sub(already_excluded),
         };
         for (host, failure) in failed {
             let name = cx.roster.name(host);

@@ -156,7 +156,7 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
         (Swarm, Box::new(LeaveOldSwarm::PrunedHosts)),
     ];
     list.extend(lists::engines());
-    list.push((Swarm, Box::new(ReturnNodes)));
+    list.push((Swarm, Box::new(ReturnNodes::default())));
     list.push((Mke, Box::new(RepairMsr)));
     if damage.has_lost_replica {
         list.push((Mke, Box::new(RemoveMsrReplicas)));

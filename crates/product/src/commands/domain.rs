@@ -1,5 +1,7 @@
 //! Implements [`Domain`], which provides the product's facts and safety rules to the phase manager.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use config::{Role, Suggest};
 use phase::{
@@ -15,7 +17,7 @@ use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
-use crate::maintenance::hooks;
+use crate::maintenance::{hooks, roll};
 use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
@@ -54,30 +56,32 @@ impl Domain for ClusterDomain {
     }
 
     fn accepted_warnings(run: &Run) -> Vec<&'static str> {
-        run.inputs
-            .newer_warnings
-            .iter()
-            .map(|id| id.as_str())
-            .collect()
+        // The lock decides whether a run may continue beside another.
+        let other_run = (!run.inputs.is_dry_run).then_some(&CheckId::OtherRun);
+        let accepted = run.inputs.newer_warnings.iter().chain(other_run);
+        accepted.map(|id| id.as_str()).collect()
     }
 
     fn veto(hosts: &Hosts) -> Option<Finding> {
         diagnosis::veto(hosts)
     }
 
-    /// Warns if another run holds the lock, because the plan then describes a passing state.
-    fn cautions(hosts: &Hosts) -> Vec<Finding> {
-        if !hosts.run.inputs.is_dry_run {
+    /// Warns if another run holds the lock, because the facts then describe a passing state.
+    fn cautions(run: &Run, facts: &BTreeMap<HostId, Facts>) -> Vec<Finding> {
+        let Some(by) = lock::holder_among(run, facts.values()) else {
             return Vec::new();
-        }
-        Vec::from_iter(lock::holder(hosts).map(|by| {
-            let message = format!(
-                "`{}` is running `launchpad {}` on this cluster since {}, so the plan may already \
-                 be out of date",
-                by.owner, by.command, by.started_at
-            );
+        };
+        let running = format!(
+            "`{}` has been running `launchpad {}` on this cluster since {}",
+            by.owner, by.command, by.started_at
+        );
+        vec![if run.inputs.is_dry_run {
+            let message = format!("{running}, so the plan may already be out of date");
             CheckId::OtherRun.warning(None, message, "plan again after that run has ended")
-        }))
+        } else {
+            let hint = "its hosts may be out of service on purpose; wait until that run has ended";
+            CheckId::OtherRun.warning(None, running, hint)
+        }]
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
@@ -156,6 +160,7 @@ impl Domain for ClusterDomain {
         start: &Hosts,
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
+        roll::progress::prepare(start);
         switches::warn(cx, plan);
         msr::checks::warn_of_scheduling(cx, plan);
         let kubernetes = needs::check(cx, start, plan).await?;
@@ -175,7 +180,8 @@ impl Domain for ClusterDomain {
             _ => downtime::admit(cx, steps, hosts).await?,
         };
         Box::pin(mounts::admit(cx, steps, hosts)).await?;
-        safety::etcd::admit(cx, steps, hosts, workloads).await
+        let admission = safety::etcd::admit(cx, steps, hosts, workloads).await?;
+        Ok(roll::progress::admit(steps, hosts, admission))
     }
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
@@ -186,6 +192,7 @@ impl Domain for ClusterDomain {
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         turn::report_pending(cx, hosts);
+        roll::progress::conclude(cx, hosts).await;
         workloads::wait::conclusion::conclude(cx, hosts).await
     }
 

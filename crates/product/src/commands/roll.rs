@@ -1,8 +1,10 @@
 //! The phases of `roll`.
 
+use std::sync::Arc;
+
 use config::Stack::{Mke, Swarm};
 use config::{Role, Stack, Suggest};
-use phase::{Check, Finding, Manager};
+use phase::{Check, Finding, Manager, Repair};
 
 use crate::check_id::CheckId;
 use crate::commands::lists::{List, Observers, command};
@@ -10,6 +12,7 @@ use crate::diagnosis::{self, Reader};
 use crate::discovery::gather_facts::Use;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::maintenance::roll::Roll;
+use crate::maintenance::roll::agenda::Agenda;
 use crate::maintenance::rolling_upgrade::Rolling;
 use crate::maintenance::validate_roll;
 use crate::msr::inspect_msr::InspectMsr;
@@ -24,17 +27,33 @@ pub fn roll(stack: Stack, connecting: Connecting) -> Manager<ClusterDomain> {
     };
     let lookups: Observers = vec![(Mke, Box::new(msr))];
     base.observe.extend(stack.select(lookups));
-    let list: List = vec![
-        (Swarm, Box::new(ReturnNodes)),
-        (Swarm, Box::new(Rolling(Roll, Role::Manager))),
-        (Swarm, Box::new(Rolling(Roll, Role::Worker))),
-        (Mke, Box::new(Rolling(Roll, Role::Msr))),
-    ];
     Manager {
         checks: vec![Box::new(ValidateRoll)],
-        list: stack.select(list),
+        // This list only names the phases. What they do depends on the rolls that are unfinished.
+        list: stack.select(list(Agenda::default())),
+        repair: Box::new(move |hosts| {
+            let list = stack.select(list(Agenda::of(hosts)));
+            Some(Repair { list, first: None })
+        }),
         ..base
     }
+}
+
+fn list(agenda: Agenda) -> List {
+    let except = agenda.drained_nodes();
+    let agenda = Arc::new(agenda);
+    let mut list: List = vec![(Swarm, Box::new(ReturnNodes { except }))];
+    for is_first in [true, false] {
+        for (needs, role) in [
+            (Swarm, Role::Manager),
+            (Swarm, Role::Worker),
+            (Mke, Role::Msr),
+        ] {
+            let agenda = Arc::clone(&agenda);
+            list.push((needs, Box::new(Rolling(Roll { agenda, is_first }, role))));
+        }
+    }
+    list
 }
 
 struct ValidateRoll;

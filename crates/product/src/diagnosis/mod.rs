@@ -9,6 +9,7 @@
 //! | `installation` | installations of MKE that are partial, removed or running |
 //! | `hosts` | hosts that were not read, engines, disks |
 //! | `foreign_engines` | engines that launchpad cannot manage |
+//! | `other_run` | findings that a live run may have caused |
 //!
 //! Checks of a command's own arguments, such as the backup of `restore`, stay with that command.
 //!
@@ -22,13 +23,14 @@ pub(crate) mod hint;
 pub(crate) mod hosts;
 pub(crate) mod installation;
 pub(crate) mod members;
+pub(crate) mod other_run;
 
 use config::Stack;
 use phase::phases::Severity;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
-use crate::maintenance::{hooks, upgrade_mke_on_workers};
+use crate::maintenance::{hooks, roll, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
 use crate::run::Hosts;
 use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles, unlisted_nodes};
@@ -141,6 +143,9 @@ checks! {
     Mke   mke::checks::mke_version:               __         Yes    __          __       __       __       __;
     Mke   mke::checks::held_back:                 __         Yes    __          __       __       __       __;
     Swarm drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
+    Swarm roll::findings::for_status:             Yes        __     __          __       __       __       __;
+    Swarm roll::findings::failed_commands:        __         Yes    Yes         __       __       __       __;
+    Swarm roll::findings::unfinished_rolls:       __         __     Yes         __       __       __       __;
     Mke   drain::checks::pods:                    __         Yes    __          __       __       __       __;
     Mke   drain::checks::removals:                __         Yes    __          __       __       __       __;
     Mcr   drain::checks::inactive:                __         Yes    __          __       __       __       __;
@@ -218,7 +223,12 @@ pub(crate) fn findings_among(
         })
     };
     let shown = all.iter().filter(|(row, finding)| !is_hidden(row, finding));
-    shown.map(|(_, finding)| finding.clone()).collect()
+    let mut shown = shown.map(|(_, finding)| finding.clone()).collect();
+    // `status` shows what a live run does.
+    if !matches!(reader, Reader::Status) {
+        other_run::discount(hosts, &mut shown);
+    }
+    shown
 }
 
 impl Cell {

@@ -14,7 +14,6 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::prune;
-use crate::workloads::has_unfinished_command;
 
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
@@ -86,7 +85,7 @@ pub(crate) fn inactive(hosts: &Hosts) -> Vec<Finding> {
     hosts.facts().filter_map(finding).collect()
 }
 
-/// Warns about nodes that an earlier run drained, if they stay drained, or may be half changed.
+/// Warns about nodes that an earlier run drained, if they stay drained.
 pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
     let drained = nodes.filter(|(_, node)| node.labels.contains_key(LABEL_DRAINED));
@@ -97,15 +96,15 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
             let why = ", because `--only` excludes it; workloads have one node fewer to run on";
             let hint = "check the host; an `apply` or `roll` that selects it returns it to service";
             (why.to_owned(), hint)
-        } else if has_unfinished_command(node) && hosts.run.roll().command.is_empty() {
-            let message = format!("the node `{}` returns to service, although the command of an earlier `roll` may have stopped halfway there", node.hostname);
-            let hint = "check on the host what the command has changed, and roll it again if necessary";
-            return Some(CheckId::LeftDrained.warning(None, message, hint));
         } else {
             return None;
         };
         let name = &node.hostname;
-        let state = if node.availability == Availability::Pause { "paused" } else { "drained" };
+        let state = if node.availability == Availability::Pause {
+            "paused"
+        } else {
+            "drained"
+        };
         let message = format!("the node `{name}` stays {state} from an earlier run{why}");
         Some(CheckId::LeftDrained.warning(None, message, hint))
     });

@@ -2,6 +2,7 @@
 //! drained, so that evicted workloads can be rescheduled. A node that `--only` excludes stays
 //! drained, because the work on it may have failed halfway.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use async_trait::async_trait;
@@ -12,11 +13,15 @@ use serde_json::Value;
 use crate::drain;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
-use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node_changes::predict_return;
 use crate::workloads::wait::start_containers;
 
-pub struct ReturnNodes;
+#[derive(Default)]
+pub struct ReturnNodes {
+    /// The ids of the nodes that a later phase returns, after it has completed the work on them.
+    pub except: BTreeSet<String>,
+}
 
 #[derive(Debug, Serialize)]
 pub struct ReturnToService {
@@ -55,6 +60,7 @@ impl Phase<ClusterDomain> for ReturnNodes {
             node.labels.contains_key(LABEL_DRAINED)
                 && node.state == NodeState::Ready
                 && hosts.cluster.is_selected(id)
+                && !self.except.contains(*id)
         });
         let mut nodes: Vec<(String, String)> = marked
             .map(|(id, node)| (id.clone(), node.hostname.clone()))
@@ -63,11 +69,15 @@ impl Phase<ClusterDomain> for ReturnNodes {
         let leader = hosts.cluster.leader.filter(|_| !nodes.is_empty());
         let Some(leader) = leader else {
             return Plan::skip(match hosts.cluster.is_marked(LABEL_DRAINED) {
+                true if !self.except.is_empty() => "the drained nodes return after their turn",
                 true => "the drained nodes are not ready, or not selected",
                 false => "no run has left a node out of service",
             });
         };
-        let why = "an earlier run has not finished";
+        let why = match lock::holder(hosts) {
+            Some(_) => "only if the run that holds the lock leaves them drained",
+            None => "an earlier run has not finished",
+        };
         let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live)
             .needing([Need::Kubernetes]);
         step.for_cluster().of_kind(StepKind::Recovery).into()

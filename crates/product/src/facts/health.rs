@@ -53,15 +53,21 @@ impl Facts {
         }
     }
 
+    /// Returns the health of the MSR replica or the MKE manager on this host. Others are healthy.
+    pub(crate) fn member_health(&self) -> Health {
+        if self.has_replica() {
+            self.msr_health()
+        } else if self.swarm.is_manager && !self.mke.services.is_empty() {
+            self.mke_health()
+        } else {
+            Health::Healthy
+        }
+    }
+
     /// Returns the sort key for restarts. Members that do not serve come first, because a majority
     /// may depend on them, and then changed managers with an unfinished downtime. The raft leader comes last,
     /// so that only one election is needed.
     pub(crate) fn restart_order(&self) -> impl Ord + use<> {
-        let health = match self.has_replica() {
-            true => self.msr_health(),
-            false if self.swarm.is_manager && !self.mke.services.is_empty() => self.mke_health(),
-            false => Health::Healthy,
-        };
         let node = self.node_id().and_then(|id| self.nodes.get(id));
         let has = |label| node.is_some_and(|node| node.labels.contains_key(label));
         // A drain that was undone leaves a record, too, but that node has the last working replicas.
@@ -71,7 +77,7 @@ impl Facts {
         });
         (
             !self.is_unresponsive(),
-            health,
+            self.member_health(),
             !awaits_cure,
             // A smoke test can fail on all hosts until this one is repaired.
             !has(super::LABEL_PENDING_HOOKS),

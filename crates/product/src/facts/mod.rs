@@ -108,6 +108,8 @@ pub struct ObservedLock {
     /// Time since the holder's last heartbeat, measured by the clock of this host.
     pub age_seconds: u64,
     pub record: phase::lock::LockRecord,
+    /// Identifies the process of the holder on its own machine.
+    pub process: Option<String>,
 }
 
 /// Why a fact is unknown.

@@ -200,11 +200,6 @@ pub(crate) fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
     })
 }
 
-/// Returns the hosts that this run has taken out of service, and whose hooks have not returned them.
-pub(super) fn unfinished(run: &Run) -> Vec<HostId> {
-    with_open(run, |open| open.keys().copied().collect())
-}
-
 /// Warns about the hosts whose `after` hooks an earlier run has not completed.
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let pending = hosts.cluster.pending_hooks.iter();

@@ -71,7 +71,7 @@ impl Upgrade for RestartMcr {
 
     const SCOPE: DrainScope = DrainScope::Everything;
 
-    fn names(role: Role) -> (&'static str, &'static str) {
+    fn names(&self, role: Role) -> (&'static str, &'static str) {
         match role {
             Role::Manager => ("restart-mcr", "Restart engines on managers"),
             Role::Worker => ("restart-mcr-on-workers", "Restart engines on workers"),
@@ -79,7 +79,7 @@ impl Upgrade for RestartMcr {
         }
     }
 
-    fn plan(hosts: &Hosts) -> Plan<NodeStep<RestartEngine>> {
+    fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<RestartEngine>> {
         let mut steps: Vec<_> = hosts
             .facts()
             .filter(|(_, facts)| !hosts.run.keeps_settings(facts))

@@ -1,42 +1,68 @@
 //! The steps of `roll`: runs a command on hosts and reboots them, a few at a time.
 //!
 //! The command and the reboot are separate steps, so that the safety check runs again after a long
-//! command. Hosts keep no trace of either, so only this run knows which hosts [`remain`](Remaining).
+//! command. The facts show no trace of either, so node labels record the progress.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `labels` | the format of those labels |
+//! | [`agenda`] | what is left to do on each host, and which hosts go first |
+//! | [`progress`] | writes the labels during a run |
+//! | `findings` | what `status` and plans say about them |
 
-use std::collections::BTreeMap;
+pub mod agenda;
+pub(crate) mod findings;
+mod labels;
+pub mod progress;
+
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use config::{Role, Suggest};
 use configurer::Boot;
 use phase::failure::FailedCommand;
 use phase::step::REQUESTED;
-use phase::{Context, Disruption, Failure, HostId, Known, Plan, Step};
+use phase::{
+    Context, Disruption, Domain as _, Failure, HostId, Known, Need, Plan, Scope, Step, StepKind,
+};
 use rig::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::drain::{DrainScope, is_drainable};
+use self::agenda::{Agenda, Interruption, Turn, Work};
+use self::progress::Milestone;
+use crate::drain::{DrainScope, Node, is_drainable};
 use crate::engine::restart;
 use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
-use crate::maintenance::hooks;
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
+use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
+use crate::mke::readiness;
 use crate::msr;
 use crate::run::failure::{explain_briefly, last_lines};
-use crate::run::{ClusterDomain, Hosts, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
-use crate::workloads::wait::mounts;
+use crate::workloads::wait::{conclusion, mounts, start_containers};
 
-pub struct Roll;
+/// The turns of the hosts that go first, or those of the others.
+pub struct Roll {
+    pub agenda: Arc<Agenda>,
+    pub is_first: bool,
+}
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Task {
-    Run { command: String, is_elevated: bool },
+    Run {
+        command: String,
+        is_elevated: bool,
+    },
     Reboot,
+    /// Completes a turn whose command and reboot have succeeded in an earlier run.
+    Finish {
+        is_drained: bool,
+    },
 }
 
 impl fmt::Display for Task {
@@ -48,6 +74,10 @@ impl fmt::Display for Task {
             } => write!(f, "run `{command}` as root"),
             Self::Run { command, .. } => write!(f, "run `{command}`"),
             Self::Reboot => f.write_str("reboot the host"),
+            Self::Finish { is_drained: true } => {
+                f.write_str("check the node, and return it to service")
+            }
+            Self::Finish { .. } => f.write_str("check that the node is back in service"),
         }
     }
 }
@@ -58,25 +88,55 @@ impl Upgrade for Roll {
 
     const SCOPE: DrainScope = DrainScope::Everything;
 
-    fn names(role: Role) -> (&'static str, &'static str) {
-        match role {
-            Role::Manager => ("roll-managers", "Roll managers"),
-            Role::Worker => ("roll-workers", "Roll workers"),
-            Role::Msr => ("roll-msr", "Roll MSR hosts"),
+    fn names(&self, role: Role) -> (&'static str, &'static str) {
+        match (role, self.is_first) {
+            (Role::Manager, true) => ("roll-first-managers", "Roll unfinished managers"),
+            (Role::Worker, true) => ("roll-first-workers", "Roll unfinished workers"),
+            (Role::Msr, true) => ("roll-first-msr", "Roll unfinished MSR hosts"),
+            (Role::Manager, false) => ("roll-managers", "Roll managers"),
+            (Role::Worker, false) => ("roll-workers", "Roll workers"),
+            (Role::Msr, false) => ("roll-msr", "Roll MSR hosts"),
         }
     }
 
-    fn plan(hosts: &Hosts) -> Plan<NodeStep<Task>> {
-        let selected = hosts.facts().filter(|(id, _)| hosts.run.may_change(*id));
-        let mut selected: Vec<(HostId, &Facts)> = selected.collect();
-        selected.sort_by_key(|(_, facts)| facts.restart_order());
-        let steps = selected.into_iter();
-        let steps = steps.flat_map(|(id, _)| self::steps(hosts, id));
-        Plan::steps_or_skip(steps.collect(), "no such host is selected")
+    /// The hosts that go first also take part in the phase of the other managers, for which all
+    /// hosts wait. Nothing else would make the managers wait for a worker.
+    fn scope(&self, run: &Run, cluster: &Cluster, role: Role) -> Scope {
+        let mut scope = restart::scope(run, cluster, role);
+        if let (Role::Manager, false, Scope::Together(hosts)) = (role, self.is_first, &mut scope) {
+            let first = self.agenda.turns().filter(|(_, turn)| turn.is_first);
+            hosts.extend(first.map(|(id, _)| id).filter(|id| !run.is_manager(*id)));
+        }
+        scope
     }
 
-    fn values(task: &Task, _: &Hosts) -> Value {
-        json!(task)
+    fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<Task>> {
+        let mut turns: Vec<(HostId, &Facts, &Turn)> = hosts
+            .facts()
+            .filter_map(|(id, facts)| Some((id, facts, self.agenda.turn(id)?)))
+            .filter(|(_, _, turn)| turn.is_first == self.is_first)
+            .collect();
+        turns.sort_by_key(|(_, facts, _)| facts.restart_order());
+        let steps = turns.into_iter();
+        let steps = steps.flat_map(|(id, _, turn)| self::steps(hosts, id, turn));
+        let reason = if self.is_first {
+            "no earlier run has stopped at such a host"
+        } else {
+            "no such host is selected"
+        };
+        Plan::steps_or_skip(steps.collect(), reason)
+    }
+
+    /// A corrected secret makes another change, so the command is not masked here.
+    fn values(task: &Task, hosts: &Hosts) -> Value {
+        let Task::Run { is_elevated, .. } = *task else {
+            return json!(task);
+        };
+        let words = hosts.run.roll().command.iter().map(String::as_str);
+        json!(Task::Run {
+            command: rig::shell::show(words),
+            is_elevated,
+        })
     }
 
     fn predict(id: HostId, task: &Task, hosts: &mut Hosts) {
@@ -87,7 +147,7 @@ impl Upgrade for Roll {
         }
     }
 
-    /// If the manager retries a step, the recorded stage prevents a second command or reboot.
+    /// If the manager retries a step, the last milestone prevents a second command or reboot.
     async fn upgrade(
         cx: &Context<ClusterDomain>,
         id: HostId,
@@ -95,12 +155,9 @@ impl Upgrade for Roll {
         hosts: &Hosts,
     ) -> Result<(), Failure> {
         mounts::record(cx, id, hosts).await?;
-        let facts = &hosts[id].facts;
-        let result = match (task, Progress::of(&cx.run, id)) {
-            (Task::Run { .. }, Stage::Untouched) => run_and_check(cx, id, facts).await,
-            (Task::Reboot, Stage::Untouched | Stage::CommandDone) => {
-                reboot_host(cx, id, facts).await
-            }
+        let result = match (task, progress::milestone(&cx.run, id)) {
+            (Task::Run { .. }, None) => run_and_check(cx, id, hosts).await,
+            (Task::Reboot, None | Some(Milestone::Changed)) => reboot_host(cx, id, hosts).await,
             _ => Ok(()),
         };
         result.map_err(Failure::stopping_run)
@@ -118,20 +175,33 @@ impl Upgrade for Roll {
         }
         let ready = wait_until_ready(cx, id, task, hosts).await;
         ready.map_err(Failure::stopping_run)?;
-        let mounted = mounts::confirm(cx, id, hosts).await;
-        mounted.inspect_err(|_| Progress::set(&cx.run, id, Stage::Unmounted))?;
-        Progress::set(&cx.run, id, Stage::Ready);
+        mounts::confirm(cx, id, hosts).await?;
+        if let Task::Finish { is_drained } = *task {
+            Box::pin(finish(cx, id, is_drained, hosts)).await?;
+        }
         Ok(())
     }
 }
 
-fn steps(hosts: &Hosts, id: HostId) -> Vec<Step<NodeStep<Task>>> {
+fn steps(hosts: &Hosts, id: HostId, turn: &Turn) -> Vec<Step<NodeStep<Task>>> {
     let run = &hosts.run;
     let job = run.roll();
-    let why = REQUESTED;
+    let why = match turn.interruption {
+        None => REQUESTED,
+        Some(Interruption::DuringCommand) => "the command of an earlier run has not succeeded here",
+        Some(Interruption::AfterCommand) => "an earlier run has not finished here",
+    };
     let step = |task, disruption| Step::new(id, NodeStep::Change(task), why, disruption);
+    if turn.work == Work::Finish {
+        let is_drained = turn.is_drained;
+        let finish = step(Task::Finish { is_drained }, Disruption::Live)
+            .of_kind(StepKind::Recovery)
+            .doing(is_drained.then_some(phase::Effect::ReturnsToService))
+            .needing(is_drained.then_some(Need::Kubernetes));
+        return vec![finish];
+    }
     let mut steps = Vec::new();
-    if !job.command.is_empty() {
+    if turn.work == Work::All && !job.command.is_empty() {
         let task = Task::Run {
             command: shown_command(run),
             is_elevated: job.is_elevated,
@@ -143,8 +213,13 @@ fn steps(hosts: &Hosts, id: HostId) -> Vec<Step<NodeStep<Task>>> {
         steps.push(step(Task::Reboot, Disruption::Reboot).doing([phase::Effect::StartsEngine]));
     }
     // On a small site, the managers run the database, which a command alone must not move or stop.
-    if is_drainable(hosts, id) && (job.reboots || !run.is_manager(id)) {
-        return NodeStep::around_all(id, steps, why);
+    if is_drainable(hosts, id) && (job.reboots || !run.is_manager(id) || turn.is_drained) {
+        steps = NodeStep::around_all(id, steps, why);
+        if turn.is_drained {
+            steps[0].cleanup = Some(REPORT);
+        }
+    } else if turn.is_drained {
+        steps.push(NodeStep::returning(id, why));
     }
     steps
 }
@@ -158,25 +233,35 @@ fn shown_command(run: &Run) -> String {
 async fn run_and_check(
     cx: &Context<ClusterDomain>,
     id: HostId,
-    facts: &Facts,
+    hosts: &Hosts,
 ) -> Result<(), Failure> {
+    let facts = &hosts[id].facts;
     let before = Shutdowns::read(cx, id, facts).await?;
+    progress::reach(cx, id, Milestone::CommandStarted, hosts).await;
     run_command(cx, id).await?;
-    check_engine(cx, id, facts).await?;
+    progress::reach(cx, id, Milestone::Changed, hosts).await;
+    check_engine(cx, id, hosts).await?;
     let checked = Shutdowns::read(cx, id, facts).await?.check(cx, id, &before);
-    checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::ShutdownScheduled))
+    if checked.is_err() {
+        progress::reach(cx, id, Milestone::ShutdownScheduled, hosts).await;
+    }
+    checked
 }
 
 async fn check_engine(
     cx: &Context<ClusterDomain>,
     id: HostId,
-    before: &Facts,
+    hosts: &Hosts,
 ) -> Result<(), Failure> {
+    let before = &hosts[id].facts;
     let Some(version) = roll_aftermath::engine_outside_channel(cx, id, before).await? else {
         return Ok(());
     };
     let checked = cx.enforce(id, roll_aftermath::left_channel(cx, &version));
-    checked.inspect_err(|_| Progress::set(&cx.run, id, Stage::LeftChannel))
+    if checked.is_err() {
+        progress::reach(cx, id, Milestone::LeftChannel, hosts).await;
+    }
+    checked
 }
 
 async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
@@ -191,7 +276,6 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
         true => command.elevated(),
         false => command,
     };
-    Progress::set(&cx.run, id, Stage::CommandStarted);
     let ended = host
         .stream(command, &mut |line| cx.progress(id, line))
         .await;
@@ -212,24 +296,47 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
             false => "check on the host what the command has changed; `--sudo` runs it as root",
         }));
     }
-    Progress::set(&cx.run, id, Stage::CommandDone);
     Ok(())
 }
 
 async fn reboot_host(
     cx: &Context<ClusterDomain>,
     id: HostId,
-    facts: &Facts,
+    hosts: &Hosts,
 ) -> Result<(), Failure> {
-    let booted = Boot::parse(&facts.system.boot_id);
+    let booted = Boot::parse(&hosts[id].facts.system.boot_id);
     let booted = booted.ok_or_else(|| Failure::new("the host reports no boot id"))?;
+    if progress::milestone(&cx.run, id).is_none() {
+        progress::reach(cx, id, Milestone::Changed, hosts).await;
+    }
     reboot(cx, id, &booted, false).await?;
-    Progress::set(&cx.run, id, Stage::Rebooted);
+    progress::reach(cx, id, Milestone::Rebooted, hosts).await;
     match cx.run.roll().command.is_empty() {
         true => Ok(()),
         // The command may have prepared an upgrade that the boot installs.
-        false => check_engine(cx, id, facts).await,
+        false => check_engine(cx, id, hosts).await,
     }
+}
+
+/// Returns a ready node to service, and waits for the workloads that the earlier run has stopped.
+async fn finish(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    is_drained: bool,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    // The engine may still have been starting when the run read the host.
+    if hosts[id].facts.node_id().is_none() {
+        ClusterDomain::observe(cx, id, Aspect::Everything, &mut hosts[id].facts).await?;
+    }
+    if is_drained {
+        Node::of(id, hosts)?
+            .return_to_service(cx, id, hosts)
+            .await?;
+        readiness::wait_after_maintenance(cx, id, hosts, None).await?;
+    }
+    start_containers::start_all(cx, id).await;
+    conclusion::finish_host(cx, id, hosts).await
 }
 
 /// Waits until the host's node is ready, and its manager or MSR replica is healthy.
@@ -243,7 +350,7 @@ async fn wait_until_ready(
     if facts.engine.state == EngineState::Absent {
         return Ok(());
     }
-    if matches!(task, Task::Reboot) && facts.engine.unit == UnitState::Disabled {
+    if !matches!(task, Task::Run { .. }) && facts.engine.unit == UnitState::Disabled {
         restart::start(cx, id, facts).await?;
     }
     let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
@@ -258,7 +365,7 @@ async fn wait_until_ready(
         return match task {
             // The command may have started a restart that has not taken effect yet.
             Task::Run { .. } => health::gate_with_delay(cx, id, hosts).await,
-            Task::Reboot => health::gate(cx, id, hosts).await,
+            Task::Reboot | Task::Finish { .. } => health::gate(cx, id, hosts).await,
         };
     }
     let node = swarm.node_id.as_ref().and_then(Known::get);
@@ -280,83 +387,5 @@ async fn wait_until_ready(
             Ok(())
         }
         result => result,
-    }
-}
-
-/// How far the work on one host has come.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Stage {
-    #[default]
-    Untouched,
-    CommandStarted,
-    CommandDone,
-    ShutdownScheduled,
-    LeftChannel,
-    Rebooted,
-    Unmounted,
-    Ready,
-}
-
-#[derive(Default)]
-struct Progress(Mutex<BTreeMap<HostId, Stage>>);
-
-impl Progress {
-    fn of(run: &Run, id: HostId) -> Stage {
-        let progress = run.cache::<Self>();
-        let stages = progress.0.lock().unwrap_or_else(PoisonError::into_inner);
-        stages.get(&id).copied().unwrap_or_default()
-    }
-
-    fn set(run: &Run, id: HostId, stage: Stage) {
-        let progress = run.cache::<Self>();
-        let mut stages = progress.0.lock().unwrap_or_else(PoisonError::into_inner);
-        stages.insert(id, stage);
-    }
-}
-
-/// The selected hosts on which a run has not finished its work.
-#[derive(Debug, Default)]
-pub struct Remaining {
-    /// The hooks have not returned the host to service, so it counts against the limit. It may be in
-    /// another list, too.
-    pub out_of_service: Vec<HostId>,
-    /// The command has not started. Without a command: the reboot is not confirmed.
-    pub untouched: Vec<HostId>,
-    /// The command has failed, or its result is unknown.
-    pub failed: Vec<HostId>,
-    /// The command has succeeded, and the reboot is not confirmed.
-    pub unrebooted: Vec<HostId>,
-    /// The command and the reboot have succeeded, and the node was not seen ready.
-    pub unready: Vec<HostId>,
-    /// The host is back, but the file systems of its workloads were not seen.
-    pub unmounted: Vec<HostId>,
-    /// The command has taken the engine out of its channel.
-    pub outside_channel: Vec<HostId>,
-    /// Whether the command schedules a shutdown, so that it is safe only with `--reboot`.
-    pub needs_reboots: bool,
-}
-
-impl Remaining {
-    pub fn of(run: &Run) -> Self {
-        let mut remaining = Self {
-            out_of_service: hooks::unfinished(run),
-            ..Self::default()
-        };
-        for id in run.ids().filter(|id| run.may_change(*id)) {
-            match Progress::of(run, id) {
-                Stage::Untouched => remaining.untouched.push(id),
-                Stage::CommandStarted => remaining.failed.push(id),
-                Stage::CommandDone if run.roll().reboots => remaining.unrebooted.push(id),
-                Stage::CommandDone | Stage::Rebooted => remaining.unready.push(id),
-                Stage::ShutdownScheduled => {
-                    remaining.unrebooted.push(id);
-                    remaining.needs_reboots = true;
-                }
-                Stage::LeftChannel => remaining.outside_channel.push(id),
-                Stage::Unmounted => remaining.unmounted.push(id),
-                Stage::Ready => {}
-            }
-        }
-        remaining
     }
 }

@@ -24,12 +24,12 @@ use crate::kubernetes::Kubernetes;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
-use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Job, Run};
 use crate::swarm::node_changes::chosen_availability;
 use crate::workloads::wait::start_containers;
 
 /// A node whose upgrade has failed may be broken, so it is not returned to service.
-const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
+pub(super) const REPORT: Cleanup = Cleanup::Restore("report that the node stays drained");
 
 /// The cleanups of a change that has an [`Upgrade::revert`], without and with a drain.
 pub(super) const REVERT: Cleanup =
@@ -64,9 +64,13 @@ pub trait Upgrade: Send + Sync + 'static {
     const SCOPE: DrainScope;
 
     /// Returns the id and the title of the phase for a role.
-    fn names(role: Role) -> (&'static str, &'static str);
+    fn names(&self, role: Role) -> (&'static str, &'static str);
 
-    fn plan(hosts: &Hosts) -> Plan<NodeStep<Self::Change>>;
+    fn scope(&self, run: &Run, cluster: &Cluster, role: Role) -> Scope {
+        restart::scope(run, cluster, role)
+    }
+
+    fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<Self::Change>>;
 
     fn values(change: &Self::Change, hosts: &Hosts) -> Value;
 
@@ -154,6 +158,10 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
         hosts: &mut Hosts,
     ) -> Result<bool, Failure> {
         match step.change {
+            NodeStep::Drain if step.cleanup == Some(REPORT) => {
+                report_drained(cx, step.host, hosts);
+                Ok(false)
+            }
             NodeStep::Drain => undo_drain(cx, step.host, hosts).await,
             NodeStep::Hooks(_) => hooks::undo(cx, step.host, hosts).await,
             NodeStep::Change(_) if step.cleanup == Some(REVERT) => {
@@ -171,9 +179,7 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
                     cx.warn(Some(step.host), "the drain of this run was undone", None);
                     return Ok(true);
                 }
-                let name = &hosts[step.host].facts.system.hostname;
-                let message = format!("the node `{name}` stays drained");
-                cx.warn(Some(step.host), message, Some(RETURN_HINT));
+                report_drained(cx, step.host, hosts);
                 reverted
             }
             NodeStep::Return => Ok(false),
@@ -181,19 +187,19 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
     }
 
     fn id(&self) -> &'static str {
-        U::names(self.1).0
+        self.0.names(self.1).0
     }
 
     fn title(&self) -> &'static str {
-        U::names(self.1).1
+        self.0.names(self.1).1
     }
 
     fn scope(&self, run: &Run, cluster: &Cluster) -> Scope {
-        restart::scope(run, cluster, self.1)
+        self.0.scope(run, cluster, self.1)
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Self::Change> {
-        match U::plan(hosts) {
+        match self.0.plan(hosts) {
             Plan::Steps(steps) => Plan::Steps(NodeStep::with_hooks(steps, hosts)),
             skip @ Plan::Skip(_) => skip,
         }
@@ -248,6 +254,17 @@ fn report_if_inactive<C>(cx: &Context<ClusterDomain>, step: &Step<&NodeStep<C>>,
     if matches!(availability, Availability::Drain | Availability::Pause) {
         emit_fact(cx, step.host, AVAILABILITY, json!(availability));
     }
+}
+
+fn report_drained(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) {
+    let name = &hosts[id].facts.system.hostname;
+    let message = format!("the node `{name}` stays drained");
+    // `apply` would return the node without the rest of its turn.
+    let hint = match cx.run.inputs.job {
+        Job::Roll(_) => "correct the cause; it returns to service when a `roll` succeeds there",
+        _ => RETURN_HINT,
+    };
+    cx.warn(Some(id), message, Some(hint));
 }
 
 async fn undo_drain(
@@ -309,7 +326,9 @@ impl<C> NodeStep<C> {
                 let change = Self::Hooks(side.of(&hosts.run, host).filter(|_| is_due)?);
                 Some(Step::new(host, change, &why, Disruption::None).doing([Effect::RunsHooks]))
             });
-            if after.is_some() {
+            // A node that an earlier run has left half changed must not be put back into service.
+            let stays_drained = own[0].cleanup == Some(REPORT);
+            if after.is_some() && !stays_drained {
                 before = before.map(|step| step.on_failure(UNDO_HOOKS));
                 let drains = own
                     .iter_mut()
@@ -317,9 +336,9 @@ impl<C> NodeStep<C> {
                 drains.for_each(|step| step.cleanup = Some(UNDO_DRAIN));
             }
             // A node that only returns from an earlier run has had its `before` hooks.
-            let changes = own
-                .iter()
-                .any(|step| matches!(step.change, Self::Change(_)));
+            let changes = own.iter().any(|step| {
+                matches!(step.change, Self::Change(_)) && step.kind != phase::StepKind::Recovery
+            });
             all.extend(
                 before
                     .filter(|_| changes)

@@ -26,17 +26,17 @@ fn is_due(hosts: &Hosts, id: HostId) -> bool {
     let facts = hosts.facts_of(id).filter(|facts| facts.is_running_node());
     let node = facts.and_then(|facts| hosts.cluster.nodes.get(facts.node_id()?));
     node.is_some_and(|node| node.state != NodeState::Down)
-        && !changes::<UpgradeMcr>(Stack::Mcr, hosts, id)
-        && !changes::<RestartMcr>(Stack::Swarm, hosts, id)
-        && !changes::<UpgradeMkeOnWorkers>(Stack::Mke, hosts, id)
+        && !changes(&UpgradeMcr, Stack::Mcr, hosts, id)
+        && !changes(&RestartMcr, Stack::Swarm, hosts, id)
+        && !changes(&UpgradeMkeOnWorkers, Stack::Mke, hosts, id)
 }
 
-fn changes<U: Upgrade>(needs: Stack, hosts: &Hosts, id: HostId) -> bool {
+fn changes(upgrade: &impl Upgrade, needs: Stack, hosts: &Hosts, id: HostId) -> bool {
     if !hosts.run.has(needs) {
         return false;
     }
     let is_change = |step: &Step<_>| step.host == id && matches!(step.change, NodeStep::Change(_));
-    matches!(U::plan(hosts), Plan::Steps(steps) if steps.iter().any(is_change))
+    matches!(upgrade.plan(hosts), Plan::Steps(steps) if steps.iter().any(is_change))
 }
 
 #[async_trait]

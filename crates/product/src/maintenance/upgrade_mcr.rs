@@ -89,7 +89,7 @@ impl Upgrade for UpgradeMcr {
 
     const SCOPE: DrainScope = DrainScope::Everything;
 
-    fn names(role: Role) -> (&'static str, &'static str) {
+    fn names(&self, role: Role) -> (&'static str, &'static str) {
         match role {
             Role::Manager => ("upgrade-mcr", "Upgrade MCR on managers"),
             Role::Worker => ("upgrade-mcr-on-workers", "Upgrade MCR on workers"),
@@ -97,7 +97,7 @@ impl Upgrade for UpgradeMcr {
         }
     }
 
-    fn plan(hosts: &Hosts) -> Plan<NodeStep<ReplaceEngine>> {
+    fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<ReplaceEngine>> {
         let all = hosts.facts();
         let mut steps: Vec<Step<NodeStep<ReplaceEngine>>> = all
             .flat_map(|(id, facts)| steps(hosts, id, facts))

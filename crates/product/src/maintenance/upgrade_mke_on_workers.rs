@@ -136,14 +136,14 @@ impl Upgrade for UpgradeMkeOnWorkers {
 
     const SCOPE: DrainScope = DrainScope::Pods;
 
-    fn names(role: Role) -> (&'static str, &'static str) {
+    fn names(&self, role: Role) -> (&'static str, &'static str) {
         match role {
             Role::Manager | Role::Worker => ("upgrade-mke-on-workers", "Upgrade MKE on workers"),
             Role::Msr => ("upgrade-mke-on-msr", "Upgrade MKE on MSR hosts"),
         }
     }
 
-    fn plan(hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
+    fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<ReleaseWorker>> {
         let mke = hosts.run.config.expect_mke();
         // A plain upgrade leaves only the workers that were inactive or held at that time.
         if WorkerUpgrade::of(&hosts.run) == WorkerUpgrade::Manual {

@@ -87,6 +87,10 @@ pub struct RollJob {
     pub timeout: Duration,
     /// `--reboot`.
     pub reboots: bool,
+    /// `--resume`.
+    pub resumes: bool,
+    /// `user@machine`, for the labels of the nodes.
+    pub operator: String,
     /// The boot id of the machine that runs launchpad, if it has one.
     pub own_boot_id: Option<String>,
 }

@@ -20,7 +20,7 @@ use rig::retry::Backoff;
 use rig::{CommandError, Output};
 use serde::{Deserialize, Serialize};
 
-use crate::facts::Facts;
+use crate::facts::{Facts, ObservedLock};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{ClusterDomain, Hosts, Run};
@@ -403,14 +403,28 @@ pub(crate) fn record(run: &Run, id: HostId, facts: &Facts) {
     observed.insert(id, seen);
 }
 
-/// Returns the run that held the lock during discovery, unless its heartbeat had stopped.
+/// Returns the other run that held the lock during discovery, unless it is known to be dead.
 pub(crate) fn holder(hosts: &Hosts) -> Option<&LockRecord> {
-    let mut locks = hosts.facts().filter_map(|(_, facts)| facts.lock.as_ref());
-    Some(
-        &locks
-            .find(|lock| lock.age_seconds < STALE_AFTER.as_secs())?
-            .record,
-    )
+    holder_among(&hosts.run, hosts.facts().map(|(_, facts)| facts))
+}
+
+/// Like [`holder`], before the facts of the hosts are summarised.
+pub(crate) fn holder_among<'f>(
+    run: &Run,
+    facts: impl Iterator<Item = &'f Facts>,
+) -> Option<&'f LockRecord> {
+    let identity = run.cache::<Identity>();
+    let own = run.cache::<Reboots>();
+    let is_alive = |lock: &&ObservedLock| {
+        let both = identity.0.get().zip(lock.process.as_deref());
+        own.record.get() != Some(&lock.record)
+            && lock.age_seconds < STALE_AFTER.as_secs()
+            && !both.is_some_and(|(process, other)| process.has_ended(other))
+    };
+    let lock = facts
+        .filter_map(|facts| facts.lock.as_ref())
+        .find(is_alive)?;
+    Some(&lock.record)
 }
 
 #[cfg(test)]

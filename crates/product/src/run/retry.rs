@@ -21,10 +21,24 @@ pub(crate) async fn retry<T, F>(
 where
     F: Future<Output = Result<T, Failure>>,
 {
+    retry_within(cx, host, what, Duration::from_secs(60), attempt).await
+}
+
+/// Like [`retry`], with another deadline.
+pub(crate) async fn retry_within<T, F>(
+    cx: &Context<impl Domain>,
+    host: HostId,
+    what: &str,
+    deadline: Duration,
+    attempt: impl FnMut() -> F,
+) -> Result<T, Failure>
+where
+    F: Future<Output = Result<T, Failure>>,
+{
     let backoff = Backoff {
         first: Duration::from_millis(100),
         longest: Duration::from_secs(3),
-        deadline: Duration::from_secs(60),
+        deadline,
         // A fixed seed keeps rehearsals deterministic.
         seed: Some(host.0 as u64),
     };

@@ -11,6 +11,7 @@ use super::problem::Problems;
 use crate::check_id::CheckId;
 use crate::diagnosis::hint::{contact_hint, exec_hint, lost_hint, run_hint};
 use crate::facts::{Availability, LABEL_DRAINED, Node, NodeState, Reachability};
+use crate::maintenance::roll::findings::has_failed_command;
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::run::standing::Standing;
@@ -179,7 +180,12 @@ fn state(
             Availability::Pause => "an unfinished `apply` or `roll` has paused the node",
             _ => "an unfinished `apply` or `roll` has drained the node",
         };
-        (message, run_hint(run, Suggest::Plan))
+        let hint = if has_failed_command(node) {
+            "it returns to service when a `roll` succeeds there".to_owned()
+        } else {
+            run_hint(run, Suggest::Plan)
+        };
+        (message, hint)
     } else if node.is_manager() && node.availability == Availability::Drain && !run.has(Stack::Mke)
     {
         // Docker recommends draining the managers, to keep tasks off them.

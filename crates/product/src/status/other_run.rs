@@ -4,24 +4,15 @@ use config::Suggest;
 
 use super::problem::{Level, Problems};
 use crate::check_id::CheckId;
+use crate::diagnosis::other_run::is_expected;
 use crate::run::Hosts;
 use crate::run::lock::holder;
-
-/// The warnings that a healthy rollout causes.
-const EXPECTED: [CheckId; 6] = [
-    CheckId::NodeInactive,
-    CheckId::PendingHooks,
-    CheckId::UnfinishedDowntime,
-    CheckId::MissingMount,
-    CheckId::MissingReplicas,
-    CheckId::WorkloadUnproven,
-];
 
 /// Replaces the hints of the problems so far that the run can have caused.
 pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
     let Some(by) = holder(hosts) else { return };
     for problem in problems.iter_mut() {
-        if problem.level == Level::Error || EXPECTED.iter().any(|id| id.as_str() == problem.id) {
+        if problem.level == Level::Error || is_expected(problem.id) {
             problem.hint = format!(
                 "the running `{}` may be the cause; wait until it has ended",
                 by.command
@@ -36,5 +27,5 @@ pub(super) fn check(hosts: &Hosts, problems: &mut Problems<'_>) {
         "run `{}` again after that run has ended. If it was killed, its lock expires within a minute",
         hosts.run.config.command_line(Suggest::Status)
     );
-    problems.push(CheckId::OtherRun.warning(None, message, hint));
+    problems.prepend(CheckId::OtherRun.warning(None, message, hint));
 }

@@ -43,6 +43,12 @@ impl<'r> Problems<'r> {
         self.add(name, finding);
     }
 
+    /// Adds a new problem that explains those that were found before it.
+    pub(super) fn prepend(&mut self, finding: Finding) {
+        self.push(finding);
+        self.all.rotate_right(1);
+    }
+
     pub(super) fn extend(&mut self, findings: impl IntoIterator<Item = Finding>) {
         for finding in findings {
             self.push(finding);

@@ -30,6 +30,13 @@ const FAILED: &str = "cannot change the node";
 /// Maximum number of ids in [`Marker::Pruned`], which every discovery reads.
 const MAX_PRUNED: usize = 50;
 
+/// Maximum number of nodes that [`NodeQueue::label_all`] updates at once. Each needs a process on
+/// the manager.
+const MAX_BATCH: usize = 100;
+
+/// The values of labels by node id, as in [`Change::Label`].
+pub(crate) type NodeLabels = BTreeMap<String, BTreeMap<String, Option<String>>>;
+
 /// Returns the availability that the administrator has chosen, disregarding a drain or pause by launchpad.
 pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
     let label = node.labels.get(LABEL_DRAINED);
@@ -231,6 +238,29 @@ impl NodeQueue {
         }
     }
 
+    /// Labels many nodes, and returns the result for each. Fails if the manager does not answer.
+    pub(crate) async fn label_all(
+        &self,
+        leader: &LinuxHost,
+        labels: &NodeLabels,
+    ) -> Result<Results, Failure> {
+        let job = |(node, labels): (&String, &BTreeMap<_, _>)| Job {
+            node: node.clone(),
+            change: Change::Label(labels.clone()),
+            answer: oneshot::channel().0,
+        };
+        let jobs: Vec<Job> = labels.iter().map(job).collect();
+        let mut results = Results::new();
+        for batch in jobs.chunks(MAX_BATCH) {
+            let _turn = self.turn.lock().await;
+            let mut answers = update(leader, batch).await?;
+            for Job { node, .. } in batch {
+                results.insert(node.clone(), take_answer(&mut answers, node));
+            }
+        }
+        Ok(results)
+    }
+
     fn jobs(&self) -> MutexGuard<'_, Vec<Job>> {
         self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -244,14 +274,17 @@ async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
     let mut results = update(leader, &jobs).await;
     for job in jobs {
         let result = match &mut results {
-            Ok(results) => results
-                .remove(&job.node)
-                .unwrap_or_else(|| Err(refused("it ended without an answer"))),
+            Ok(results) => take_answer(results, &job.node),
             Err(failure) => Err(failure.clone()),
         };
         // The receiver is gone if its step was interrupted.
         let _ = job.answer.send(result);
     }
+}
+
+fn take_answer(results: &mut Results, node: &str) -> Result<(), Failure> {
+    let answer = results.remove(node);
+    answer.unwrap_or_else(|| Err(refused("it ended without an answer")))
 }
 
 /// Returns a command that prints a JSON object for each node.
@@ -265,7 +298,7 @@ pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Du
         .docker()
 }
 
-type Results = BTreeMap<String, Result<(), Failure>>;
+pub(crate) type Results = BTreeMap<String, Result<(), Failure>>;
 
 /// Reads the nodes and writes their updated specs. The manager rejects the update of a node that
 /// has changed in between.

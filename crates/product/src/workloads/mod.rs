@@ -49,6 +49,5 @@ pub(crate) mod shortages;
 pub(crate) mod text;
 pub(crate) mod wait;
 
-pub use self::decide::judging::Hold;
 pub(crate) use self::decide::record::{has_open_record, has_unfinished_command};
-pub use self::wait::conclusion::{hold, unfinished_notice};
+pub use self::wait::conclusion::unfinished_notice;

@@ -196,7 +196,7 @@ fn next(history: &History, circumstances: RunStatus) -> String {
     let again = if run.is_none_or(|run| run.is_resumable) {
         "run the same command again: it continues from where this run stopped.".to_owned()
     } else if history.fold.next().is_empty() {
-        "repeat the command with `--only` and the remaining hosts: it does not skip hosts that are done.".to_owned()
+        "repeat the command with `--resume`: without that flag, it does not skip hosts that are done.".to_owned()
     } else {
         "run the following commands.".to_owned()
     };

@@ -87,6 +87,8 @@ pub(crate) struct Given {
     pub(crate) environment: BTreeMap<String, String>,
     /// The boot id of the machine that runs launchpad.
     pub(crate) boot_id: Option<String>,
+    /// Another id than the seeded one, for a run beside another.
+    pub(crate) run_id: Option<&'static str>,
 }
 
 /// A special reply that simulates end of input (Ctrl-D).
@@ -124,6 +126,9 @@ pub(crate) async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given
     }
     world.stdin = Box::new(Cursor::new(given.stdin));
     world.boot_id = given.boot_id;
+    if let Some(id) = given.run_id {
+        world.run_id = Box::new(|| id.to_owned());
+    }
     let asked = Capture::default();
     if let Some(answer) = given.answer {
         world.ask = Arc::new(FixedReply(answer, asked.clone()));

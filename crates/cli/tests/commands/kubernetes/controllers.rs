@@ -112,7 +112,6 @@ async fn growing(real: Option<&Client>) {
     assert_eq!(trial.ready_pods(), ready, "{resumed}");
     assert_has(&printed, "no ready replica on w1: ContainerCreating");
     assert_has(&printed, "revert or correct the change on w1, w2");
-    assert!(!printed.contains("To continue with"), "{printed}");
 
     trial
         .site

@@ -198,6 +198,6 @@ async fn a_host_with_unfinished_hooks_counts_against_the_limit_until_the_printed
         site.expect(line, 0).await;
     }
 
-    assert_has(&commands[0], "--only w1 ");
-    assert_eq!(logs(&site), ["before after", "before after before after"]);
+    assert_has(&commands[0], "--resume");
+    assert_eq!(logs(&site), ["before after", "before after after"]);
 }

@@ -5,5 +5,6 @@ mod drains;
 mod hooks;
 mod inactive_workers;
 mod mounts;
+mod resume;
 pub(crate) mod roll;
 mod smoke_tests;

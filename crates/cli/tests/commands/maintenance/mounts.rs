@@ -67,11 +67,6 @@ async fn a_node_stays_drained_until_its_file_system_is_back() {
         ] {
             assert_has(&ran.stderr, part);
         }
-        assert!(
-            !ran.stderr.contains("To continue with the"),
-            "{}",
-            ran.stderr
-        );
         assert_eq!(rebooted(&site, &before), ["w1"]);
         assert_availability(&site, "w1", "drain").await;
     }

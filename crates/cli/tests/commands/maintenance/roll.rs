@@ -162,7 +162,7 @@ async fn failed_worker_stays_drained_while_only_excludes_it() {
     let line = "roll --yes --concurrency 1 --only worker --sudo -- sh /root/patch";
     let next = suggested(&site.expect(line, 1).await);
 
-    let continued = site.expect(&next[1], 0).await;
+    let continued = site.expect(&next[0].replace("worker", "w3"), 0).await;
     site.expect("apply --only w3", 0).await;
 
     assert_has(&continued.stderr, "`w2` stays drained");
@@ -185,15 +185,11 @@ async fn scheduled_shutdown_stops_the_run_and_the_suggested_commands_reboot() {
 
     assert_has(&ran.stderr, "the command mentions `shutdown`");
     assert_has(&ran.stderr, "m1: the command has scheduled a shutdown");
-    assert_has(&ran.stderr, "and also reboot them");
-    let next = [
-        "roll --only m1 --yes --reboot",
-        "roll --only m2,m3 --yes --reboot --sudo -- timeout 9 shutdown -r +30",
-    ];
-    assert_eq!(suggested(&ran), next);
-    for line in next {
-        site.expect(line, 0).await;
-    }
+    let next = "roll --yes --resume --reboot --sudo -- timeout 9 shutdown -r +30";
+    assert_eq!(suggested(&ran), [next]);
+    site.expect_refusal(&next.replace(" --reboot", ""), "add `--reboot`")
+        .await;
+    site.expect(next, 0).await;
     assert_eq!(rebooted(&site, &before), ["m1", "m2", "m3"]);
 }
 
@@ -273,7 +269,8 @@ async fn ctrl_c_finishes_the_current_host_and_names_the_others() {
     let line = "roll --yes --reboot --sudo -- sh /root/patch";
     let (ran, ()) = tokio::join!(site.expect_with(given, line, 130), interrupt);
 
-    let rest = "roll --only w2,w3,w4 --yes --reboot --sudo -- sh /root/patch";
+    let rest = "roll --yes --resume --reboot --sudo -- sh /root/patch";
+    assert_has(&ran.stderr, "The roll is unfinished on w2, w3, w4.");
     assert_eq!(suggested(&ran), [rest], "{}", ran.stderr);
     assert!(!ran.stderr.contains("repeat with"), "{}", ran.stderr);
     site.expect("plan", 0).await;
@@ -321,8 +318,12 @@ async fn manager_is_not_rebooted_if_another_fails_during_its_command() {
         &ran.stderr,
         "refusing to reboot the host: only 1 of 3 managers",
     );
-    assert_eq!(suggested(&ran), ["roll --only m1 --yes --reboot"]);
     assert_eq!(rebooted(&site, &before), [""; 0]);
+    site.fleet.power_on(site.id("m2")).await;
+    settle().await;
+    site.expect(&suggested(&ran)[0], 0).await;
+    assert_eq!(rebooted(&site, &before), ["m1", "m2"]);
+    assert_patched(&site, &["m1"], 1).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -382,10 +383,7 @@ async fn a_command_that_locks_a_manager_stops_the_run() {
         &ran.stderr,
         "m1: the swarm of the node is in the state `locked`",
     );
-    assert_has(
-        &ran.stderr,
-        "not confirmed ready and possibly still drained: m1.",
-    );
+    assert_has(&ran.stderr, "The roll is unfinished on m1, m2, m3.");
     site.on("m2", "docker node ls").await;
 }
 
@@ -483,14 +481,11 @@ async fn next_commands_are_recorded_without_secrets() {
 
     let ran = run(&fleet, CONFIG, &line).await;
 
-    let rest = "launchpad roll --only 10.77.1.11 --yes -- false '[REDACTED]'";
+    let rest = "launchpad roll --yes --resume -- false '[REDACTED]'";
     let result: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
-    assert_eq!(result["next"][1]["command"], rest, "{result}");
+    assert_eq!(result["next"][0]["command"], rest, "{result}");
     assert_has(&ran.log(), rest);
-    assert_has(
-        &ran.stderr,
-        "repeat your original command with `--only 10.77.1.11`.",
-    );
+    assert_has(&ran.stderr, "repeat your original command with `--resume`.");
     assert!(!ran.stderr.contains(PASSWORD), "{}", ran.stderr);
     fleet.forget_counts();
     let pasted = run(&fleet, CONFIG, &rest["launchpad ".len()..]).await;
@@ -499,7 +494,7 @@ async fn next_commands_are_recorded_without_secrets() {
     let files = reported.files();
     assert_has(
         &files[Path::new(reported.stdout.trim())],
-        "--only 10.77.1.11 --yes -- false",
+        "--yes --resume -- false",
     );
     assert!(files.values().all(|text| !text.contains(PASSWORD)));
 }

@@ -112,13 +112,10 @@ async fn roll_masks_its_command_and_prints_no_command_with_a_mask() {
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     assert_masked([&ran.stdout, &ran.stderr]);
     assert_masked(ran.files().values());
-    assert_has(
-        &ran.stderr,
-        "repeat your original command with `--only w1`.",
-    );
+    assert_has(&ran.stderr, "repeat your original command with `--resume`.");
     assert!(!ran.stderr.contains("  launchpad roll"), "{}", ran.stderr);
     let result: Value = ran.stdout.parse().unwrap();
-    let stored = rig::shell::split(result["next"][1]["command"].as_str().unwrap()).unwrap();
+    let stored = rig::shell::split(result["next"][0]["command"].as_str().unwrap()).unwrap();
     let stored = Vec::from_iter(stored.iter().map(String::as_str));
     let pasted = run(&site, None, stored[1], &stored[2..]).await;
     assert_eq!(pasted.status, 2, "{}", pasted.stderr);

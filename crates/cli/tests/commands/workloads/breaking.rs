@@ -44,7 +44,7 @@ async fn a_service_that_avoids_the_changed_node_is_down_until_the_setting_is_rev
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failing_health_check_is_named_and_the_remaining_hosts_get_no_command() {
+async fn a_failing_health_check_is_named() {
     let site = with_web(
         TWO,
         "--mode global --health-cmd 'test ! -e /host/broken' --health-interval 2s nginx",
@@ -61,7 +61,7 @@ async fn a_failing_health_check_is_named_and_the_remaining_hosts_get_no_command(
 
     assert_snapshot!(ran.transcript());
     assert_has(&idle.stderr, "still running for");
-    assert_has(&site.expect("status", 0).await.stdout, "web (1/2)");
+    assert_has(&site.expect("status --all", 0).await.stdout, "web (1/2)");
     site.on("m1", "docker service rm web").await;
     let plan = site.expect(&format!("{ROLL} --dry-run"), 3).await;
     assert!(!plan.stdout.contains("web"), "{}", plan.stdout);
@@ -99,7 +99,7 @@ async fn a_node_that_stays_drained_keeps_the_last_worker_in_service() {
 
         let failed = site.expect("roll --yes --only worker -- false", 1).await;
 
-        assert_has(&failed.stderr, "launchpad roll --only w1,w2 ");
+        assert_has(&failed.stderr, "The roll is unfinished on w1, w2.");
         site.expect_refusal(
             "roll --yes --only w2 -- true",
             "while w1 stays out of service, only w2 can run",
@@ -191,7 +191,7 @@ async fn a_replacement_that_exits_at_once_has_not_finished() {
     }
 
     site.on("w2", "test ! -e /etc/broken").await;
-    assert_has(&site.expect("status", 0).await.stdout, "web (1/2)");
+    assert_has(&site.expect("status --all", 0).await.stdout, "web (1/2)");
 }
 
 #[tokio::test(start_paused = true)]

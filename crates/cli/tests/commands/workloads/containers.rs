@@ -101,7 +101,7 @@ async fn a_repeated_run_starts_an_overlay_container_beside_broken_ones() {
     site.expect(roll, 1).await;
     settle().await;
     assert_has(
-        &site.expect("status", 0).await.stdout,
+        &site.expect("status --all", 0).await.stdout,
         ": db [unfinished-downtime]",
     );
 

@@ -351,10 +351,11 @@ fn containerd_users(part: &Part) -> BTreeSet<String> {
 
 fn lock(part: &Part) -> Option<ObservedLock> {
     let age_seconds = part.good().first()?.trim().parse().unwrap_or(0);
-    let record: LockRecord = serde_json::from_str(part.good().get(1)?).ok()?;
+    let stored: serde_json::Value = serde_json::from_str(part.good().get(1)?).ok()?;
     Some(ObservedLock {
         age_seconds,
-        record,
+        process: stored["process"].as_str().map(str::to_owned),
+        record: serde_json::from_value::<LockRecord>(stored).ok()?,
     })
 }
 

@@ -1,6 +1,5 @@
 //! Judges the open entries, closes those that are done, and decides how long to wait for the others.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -14,16 +13,7 @@ use super::verdict::{Case, SETTLE_TIME, Verdict};
 use crate::run::skips::SKIPPED_TIMEOUT;
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::model::Presence;
-use crate::workloads::text::{MAKE_ROOM, list};
-
-/// The reason why the next run would not take the remaining hosts down. Each has the names of workloads.
-#[derive(Debug)]
-pub enum Hold {
-    /// They have not returned.
-    Down(String),
-    /// They need a host that this run has left out of service.
-    NeedsHost(String),
-}
+use crate::workloads::text::MAKE_ROOM;
 
 impl Ledger {
     /// Judges open entries, closes those that are done, and returns the findings on the others.
@@ -266,33 +256,6 @@ impl Ledger {
         }
         down.retain(|(_, one)| one.is_bad);
         down
-    }
-
-    /// Returns what would hold back the hosts that a run has not reached.
-    pub(crate) fn hold(&self) -> Option<Hold> {
-        let down = self
-            .findings()
-            .filter(|one| one.is_down || one.verdict.is_final());
-        let down = BTreeSet::from_iter(down.map(|one| &one.shortfall.name));
-        if !down.is_empty() {
-            return Some(Hold::Down(list(down.iter(), ", ")));
-        }
-        let away = BTreeSet::from_iter(
-            self.nodes
-                .keys()
-                .filter(|id| self.statuses.is_away(id))
-                .cloned(),
-        );
-        let mut names =
-            BTreeSet::from_iter(self.disruption.last_nodes(&away).map(|(name, _)| name));
-        for (node_entry, key, entry) in self.open().filter(|(one, ..)| away.contains(one.id())) {
-            // With two replicas on other nodes, these can still go down one at a time.
-            let has_spares = self.is_stranded(node_entry, key) && entry.ready > away.len() + 1;
-            if !has_spares && node_entry.findings.get(key).is_none_or(|one| one.is_bad) {
-                names.insert(&entry.name);
-            }
-        }
-        (!names.is_empty()).then(|| Hold::NeedsHost(list(names.iter(), ", ")))
     }
 
     fn findings(&self) -> impl Iterator<Item = &Finding> {

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use self::cause::{Cause, Class};
 use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
-use crate::run::{ClusterDomain, Hosts, Run};
+use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node::Node;
 use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
 use crate::workloads::decide::ledger::Ledger;
@@ -71,7 +71,8 @@ pub(crate) async fn announce(
     }
     let nodes = interruptions(hosts, plan);
     let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone(), &nodes)).await;
-    if !open.is_empty() {
+    // The records of a live run are not unfinished.
+    if !open.is_empty() && lock::holder(hosts).is_none() {
         present(cx, plan, 0, Cause::Unfinished, open)?;
         let notice = unfinished::repair_first(hosts, plan);
         plan.steps[0].notices.extend(notice);

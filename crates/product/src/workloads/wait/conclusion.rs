@@ -9,9 +9,8 @@ use super::poller::{Poller, Wanted};
 use super::state::{READ_TIMEOUT, State, warn_unknown};
 use super::{recovery, unproven};
 use crate::check_id::CheckId;
-use crate::run::{ClusterDomain, Hosts, Run, lock};
+use crate::run::{ClusterDomain, Hosts, lock};
 use crate::workloads::decide::findings::Findings;
-use crate::workloads::decide::judging::Hold;
 use crate::workloads::decide::record::Record;
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::observer::Sources;
@@ -41,8 +40,7 @@ pub(crate) async fn finish_all(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Re
     if state.is_outdated(hosts) {
         state.load(cx, hosts).await;
         // A run without changes takes no lock, so the records may be those of a run in progress.
-        state.session().is_read_only =
-            lock::holder(hosts).is_some_and(|by| by.run_id != cx.run.run_id);
+        state.session().is_read_only = lock::holder(hosts).is_some();
     }
     state.forget_removed(hosts);
     let recent = Wanted::default().with_recent(state, usize::MAX);
@@ -144,11 +142,6 @@ async fn still_down(cx: &Context<ClusterDomain>, state: &State, hosts: &Hosts) -
     down
 }
 
-/// Returns what would hold back the hosts that a run has not reached.
-pub fn hold(run: &Run) -> Option<Hold> {
-    run.cache::<State>().ledger().hold()
-}
-
 /// Says what a run without steps waits for, if anything.
 pub fn unfinished_notice(hosts: &Hosts) -> Option<String> {
     let is_open = |record: Record| record.is_partial || !record.workloads.is_empty();
@@ -160,7 +153,7 @@ pub fn unfinished_notice(hosts: &Hosts) -> Option<String> {
         Vec::from_iter(open.map(|(_, node)| &node.hostname)).iter(),
         ", ",
     );
-    if names.is_empty() || !hosts.run.protects_workloads() {
+    if names.is_empty() || !hosts.run.protects_workloads() || lock::holder(hosts).is_some() {
         return None;
     }
     Some(format!(

@@ -1,0 +1,147 @@
+//! Decides what is left to do on each host, and which hosts go first.
+//!
+//! The run changes the labels that this depends on. The agenda is therefore made once for each
+//! plan, and the phases carry it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use configurer::Boot;
+use phase::{Domain as _, HostId};
+
+use super::labels::{self, Pending, Rolls, Stage};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, Node};
+use crate::run::{ClusterDomain, Hosts};
+use crate::swarm::unlisted_nodes::node_of;
+use crate::workloads::has_open_record;
+
+/// The hosts that get a turn.
+#[derive(Debug, Default)]
+pub struct Agenda(BTreeMap<HostId, Turn>);
+
+#[derive(Debug)]
+pub(super) struct Turn {
+    /// `None` if the host is not in the swarm, or if no manager lists the nodes.
+    pub(super) node: Option<String>,
+    pub(super) work: Work,
+    /// Set if an earlier run has stopped in the middle of this host's turn.
+    pub(super) interruption: Option<Interruption>,
+    /// Whether that run has left the node drained. It then stays so until its turn has succeeded.
+    pub(super) is_drained: bool,
+    pub(super) is_first: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    All,
+    /// The command has succeeded, and the reboot is missing.
+    Reboot,
+    /// Only the return to service is missing.
+    Finish,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Interruption {
+    DuringCommand,
+    AfterCommand,
+}
+
+impl Agenda {
+    pub fn of(hosts: &Hosts) -> Self {
+        let rolls = Rolls::of(hosts);
+        let own = labels::own_key(hosts).and_then(|key| rolls.unfinished.get(key.as_str()));
+        let mut turns = BTreeMap::new();
+        for id in hosts.run.ids().filter(|id| hosts.run.may_change(*id)) {
+            let listed = node_of(hosts, id).and_then(|id| hosts.cluster.nodes.get_key_value(id));
+            let pending = listed.and_then(|(id, _)| own?.get(id.as_str()));
+            let Some(work) = work(hosts, id, listed.is_some(), pending) else {
+                continue;
+            };
+            let interruption = listed.and_then(|(_, node)| interruption(node, pending));
+            let turn = Turn {
+                node: listed.map(|(id, _)| id.clone()),
+                work,
+                interruption,
+                is_drained: interruption.is_some() && listed.is_some_and(|(_, it)| is_drained(it)),
+                is_first: interruption.is_some(),
+            };
+            turns.insert(id, turn);
+        }
+        // A quorum, the limit on unavailable workers or a workload may depend on a damaged host, so
+        // it must not wait behind the interrupted ones. Their phases order both by the usual rules.
+        if turns.values().any(|turn| turn.is_first) {
+            for (id, turn) in &mut turns {
+                turn.is_first |= needs_repair(hosts, *id, turn);
+            }
+        }
+        Self(turns)
+    }
+
+    /// Returns the ids of the nodes that only their own turn returns to service.
+    pub fn drained_nodes(&self) -> BTreeSet<String> {
+        let drained = self.0.values().filter(|turn| turn.is_drained);
+        drained.filter_map(|turn| turn.node.clone()).collect()
+    }
+
+    pub(super) fn turn(&self, id: HostId) -> Option<&Turn> {
+        self.0.get(&id)
+    }
+
+    pub(super) fn runs_command(&self, id: HostId) -> bool {
+        self.turn(id).is_some_and(|turn| turn.work == Work::All)
+    }
+
+    pub(super) fn turns(&self) -> impl Iterator<Item = (HostId, &Turn)> {
+        self.0.iter().map(|(id, turn)| (*id, turn))
+    }
+
+    pub(super) fn nodes(&self) -> BTreeSet<&str> {
+        let turns = self.0.values();
+        turns.filter_map(|turn| turn.node.as_deref()).collect()
+    }
+}
+
+/// Returns `None` if `--resume` skips the host.
+fn work(hosts: &Hosts, id: HostId, is_node: bool, pending: Option<&Pending>) -> Option<Work> {
+    let job = hosts.run.roll();
+    // Without a node there is no record, which does not show that the host is done.
+    if !job.resumes || !is_node {
+        return Some(Work::All);
+    }
+    let Some(pending) = pending else {
+        // The host is out of service, and the others must not go down before it is back.
+        let has_hooks = hosts.cluster.pending_hooks.contains(&id);
+        return has_hooks.then_some(Work::Finish);
+    };
+    Some(match &pending.stage {
+        Stage::Labelling | Stage::Waiting => Work::All,
+        Stage::Changed { boot_id } if job.reboots && !has_rebooted(hosts, id, boot_id) => {
+            Work::Reboot
+        }
+        Stage::Changed { .. } => Work::Finish,
+    })
+}
+
+fn has_rebooted(hosts: &Hosts, id: HostId, earlier: &str) -> bool {
+    let facts = hosts.facts_of(id);
+    let now = facts.and_then(|facts| Boot::parse(&facts.system.boot_id));
+    let both = now.zip(Boot::parse(earlier));
+    both.is_some_and(|(now, earlier)| now.is_after(&earlier))
+}
+
+fn interruption(node: &Node, pending: Option<&Pending>) -> Option<Interruption> {
+    if labels::failed_command(node).is_some() {
+        return Some(Interruption::DuringCommand);
+    }
+    matches!(pending?.stage, Stage::Changed { .. }).then_some(Interruption::AfterCommand)
+}
+
+fn is_drained(node: &Node) -> bool {
+    node.labels.contains_key(LABEL_DRAINED) && node.availability == Availability::Drain
+}
+
+fn needs_repair(hosts: &Hosts, id: HostId, turn: &Turn) -> bool {
+    let is_damaged =
+        |facts: &Facts| ClusterDomain::is_down(hosts, id) || !facts.member_health().is_healthy();
+    let node = turn.node.as_ref().map(|id| &hosts.cluster.nodes[id]);
+    hosts.facts_of(id).is_some_and(is_damaged) || node.is_some_and(has_open_record)
+}

@@ -1,0 +1,356 @@
+//! Tracks how far a `roll` has come, and stores that in the [labels](super::labels) of the nodes.
+//!
+//! A label that cannot be written never stops the run: the command may have stopped the only
+//! manager, or may be its repair. The label is then written with the next one, or at the end.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use phase::{Admission, AnyStep, Context, Failure, HostId, Target};
+use serde::Serialize;
+
+use super::agenda::Agenda;
+use super::labels::{self, LABEL_FAILED, Origin, Pending, Rolls, Stage};
+use crate::check_id::CheckId;
+use crate::run::retry::retry_within;
+use crate::run::{ClusterDomain, Hosts, Job, Run};
+use crate::swarm::node_changes::{NodeLabels, NodeQueue};
+
+/// Long enough for an election. A host may be out of service meanwhile.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What has happened on a host in this run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Milestone {
+    CommandStarted,
+    /// The command has succeeded, or there is none and the reboot begins.
+    Changed,
+    /// The command has scheduled a shutdown, so the host is finished only after a reboot.
+    ShutdownScheduled,
+    /// The command has taken the engine out of its channel, which counts as a failure.
+    LeftChannel,
+    Rebooted,
+}
+
+#[derive(Default)]
+struct Progress {
+    state: Mutex<State>,
+    /// Held while labels are written, so that an older value cannot overtake a newer one.
+    writing: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The label of this roll. `None` without a swarm.
+    key: Option<String>,
+    origin: Origin,
+    has_begun: bool,
+    unfinished: BTreeMap<HostId, Unfinished>,
+    unwritten: NodeLabels,
+    /// One node, with the label that says that the others are being labelled. That label is written
+    /// first, and replaced last, so that `--resume` recognises a run that was killed in between.
+    opening: Option<(String, String)>,
+}
+
+struct Unfinished {
+    node: Option<String>,
+    pending: Pending,
+    milestone: Option<Milestone>,
+}
+
+fn with_state<T>(run: &Run, access: impl FnOnce(&mut State) -> T) -> T {
+    let progress = run.cache::<Progress>();
+    let state = progress.state.lock();
+    access(&mut state.unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Notes the labels that the first step of a plan will write.
+pub(crate) fn prepare(hosts: &Hosts) {
+    if matches!(hosts.run.inputs.job, Job::Roll(_)) {
+        with_state(&hosts.run, |state| *state = State::of(hosts));
+    }
+}
+
+impl State {
+    fn of(hosts: &Hosts) -> Self {
+        let job = hosts.run.roll();
+        let agenda = Agenda::of(hosts);
+        let rolls = Rolls::of(hosts);
+        let mut state = Self {
+            key: labels::own_key(hosts),
+            origin: Origin::of(&hosts.run),
+            ..Self::default()
+        };
+        let own = state.key.as_deref().and_then(|it| rolls.unfinished.get(it));
+        for (id, turn) in agenda.turns() {
+            let earlier = turn.node.as_deref().and_then(|node| own?.get(node));
+            let pending = match earlier {
+                Some(earlier) if job.resumes => earlier.clone(),
+                _ => Pending {
+                    origin: state.origin.clone(),
+                    reboots: job.reboots,
+                    stage: Stage::Waiting,
+                },
+            };
+            let unfinished = Unfinished {
+                node: turn.node.clone(),
+                pending,
+                milestone: None,
+            };
+            state.unfinished.insert(id, unfinished);
+        }
+        if !job.resumes {
+            state.start_over(&agenda, &rolls);
+        }
+        state
+    }
+
+    /// Labels all selected nodes, and removes the labels of expired and replaced rolls.
+    fn start_over(&mut self, agenda: &Agenda, rolls: &Rolls<'_>) {
+        let selected = agenda.nodes();
+        let unfinished = rolls.unfinished.iter();
+        let replaced = unfinished.filter(|(_, nodes)| nodes.keys().all(|id| selected.contains(id)));
+        for (key, nodes) in replaced.chain(&rolls.expired) {
+            for node in nodes.keys() {
+                self.set(node, key, None);
+            }
+        }
+        for (id, _) in agenda.turns() {
+            self.store(id);
+        }
+        let labelling = Pending {
+            origin: self.origin.clone(),
+            ..Pending::default()
+        };
+        if selected.len() > 1 {
+            let first = selected.first();
+            self.opening = first.map(|node| ((*node).to_owned(), text(&labelling)));
+        }
+    }
+
+    fn set(&mut self, node: &str, key: &str, value: Option<String>) {
+        let labels = self.unwritten.entry(node.to_owned()).or_default();
+        labels.insert(key.to_owned(), value);
+    }
+
+    /// Queues the pending label of a host.
+    fn store(&mut self, id: HostId) {
+        let host = &self.unfinished[&id];
+        if let (Some(node), Some(key)) = (host.node.clone(), self.key.clone()) {
+            self.set(&node, &key, Some(text(&host.pending)));
+        }
+    }
+
+    fn reach(&mut self, id: HostId, milestone: Milestone, boot_id: &str) {
+        let Some(host) = self.unfinished.get_mut(&id) else {
+            return;
+        };
+        host.milestone = Some(milestone);
+        let mut failed = None;
+        match milestone {
+            Milestone::CommandStarted | Milestone::LeftChannel => {
+                host.pending.stage = Stage::Waiting;
+                failed = Some(text(&self.origin));
+            }
+            Milestone::Changed => {
+                let boot_id = boot_id.to_owned();
+                host.pending.stage = Stage::Changed { boot_id };
+            }
+            Milestone::ShutdownScheduled => host.pending.reboots = true,
+            // The boot id shows it.
+            Milestone::Rebooted => return,
+        }
+        if let Some(node) = host.node.clone() {
+            self.set(&node, LABEL_FAILED, failed);
+        }
+        self.store(id);
+    }
+
+    fn finish(&mut self, id: HostId) {
+        let node = self.unfinished.remove(&id).and_then(|host| host.node);
+        if let (Some(node), Some(key)) = (node, self.key.clone()) {
+            self.set(&node, &key, None);
+            self.set(&node, LABEL_FAILED, None);
+        }
+    }
+}
+
+fn text(value: &impl Serialize) -> String {
+    serde_json::json!(value).to_string()
+}
+
+/// Returns the last milestone of a host in this run.
+pub(super) fn milestone(run: &Run, id: HostId) -> Option<Milestone> {
+    with_state(run, |state| state.unfinished.get(&id)?.milestone)
+}
+
+/// Records a milestone of a host. `hosts` has its facts from before the reboot.
+pub(super) async fn reach(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    milestone: Milestone,
+    hosts: &Hosts,
+) {
+    let boot_id = &hosts[id].facts.system.boot_id;
+    with_state(&cx.run, |state| state.reach(id, milestone, boot_id));
+    try_to_write(cx, id, hosts.cluster.leader).await;
+}
+
+/// Adds the labels to the admission of a sequence of steps.
+pub(crate) fn admit(
+    steps: &[AnyStep],
+    hosts: &Hosts,
+    inner: Box<dyn Admission<ClusterDomain>>,
+) -> Box<dyn Admission<ClusterDomain>> {
+    if !matches!(hosts.run.inputs.job, Job::Roll(_)) {
+        return inner;
+    }
+    Box::new(Recorder {
+        inner,
+        leader: hosts.cluster.leader,
+        steps_left: steps.len(),
+    })
+}
+
+struct Recorder {
+    inner: Box<dyn Admission<ClusterDomain>>,
+    leader: Option<HostId>,
+    steps_left: usize,
+}
+
+#[async_trait]
+impl Admission<ClusterDomain> for Recorder {
+    async fn before(
+        &mut self,
+        cx: &Context<ClusterDomain>,
+        step: &AnyStep,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        self.leader = hosts.cluster.leader;
+        with_state(&cx.run, |state| state.has_begun = true);
+        try_to_write(cx, step.host, self.leader).await;
+        self.inner.before(cx, step, hosts).await
+    }
+
+    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
+        self.steps_left -= 1;
+        // The host is back in service. Its workloads have a record of their own, for which the next
+        // run waits.
+        if self.steps_left == 0 && step.target == Target::Host {
+            with_state(&cx.run, |state| state.finish(step.host));
+            try_to_write(cx, step.host, self.leader).await;
+        }
+        self.inner.after(cx, step).await
+    }
+
+    fn successor(&self) -> Option<HostId> {
+        self.inner.successor()
+    }
+}
+
+/// Writes the labels that are left at the end of a run, and warns if that fails.
+pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) {
+    let (Some(leader), true) = (
+        hosts.cluster.leader,
+        with_state(&cx.run, |state| state.has_begun),
+    ) else {
+        return;
+    };
+    if let Err(failure) = write(cx, leader, leader).await {
+        cx.warn_of(
+            CheckId::UnfinishedRoll.as_str(),
+            None,
+            format!("cannot record the progress of the roll in the cluster: {failure}"),
+            Some("`status` and `--resume` may take hosts that are done for unfinished ones"),
+        );
+    }
+}
+
+async fn try_to_write(cx: &Context<ClusterDomain>, host: HostId, leader: Option<HostId>) {
+    if let Some(leader) = leader {
+        // The labels stay queued, and `conclude` reports a lasting failure.
+        let _ = Box::pin(write(cx, host, leader)).await;
+    }
+}
+
+/// Writes the queued labels. Retries are attributed to `host`.
+async fn write(cx: &Context<ClusterDomain>, host: HostId, leader: HostId) -> Result<(), Failure> {
+    let progress = cx.run.cache::<Progress>();
+    let _writing = progress.writing.lock().await;
+    let what = "record the progress of the roll";
+    retry_within(cx, host, what, WRITE_TIMEOUT, || async {
+        let result = write_through(&cx.run, leader).await;
+        if result.is_err() {
+            // The leader may be the host whose engine the command has stopped.
+            for other in cx.run.managers().into_iter().filter(|id| *id != leader) {
+                if write_through(&cx.run, other).await.is_ok() {
+                    return Ok(());
+                }
+            }
+        }
+        result
+    })
+    .await
+}
+
+async fn write_through(run: &Run, manager: HostId) -> Result<(), Failure> {
+    let opening = with_state(run, |state| state.opening.clone().zip(state.key.clone()));
+    if let Some(((first, value), key)) = opening {
+        let labels = [(key, Some(value))].into();
+        write_batch(run, manager, [(first.clone(), labels)].into()).await?;
+        let mut others = with_state(run, |state| state.unwritten.clone());
+        others.remove(&first);
+        write_batch(run, manager, others).await?;
+    }
+    let all = with_state(run, |state| state.unwritten.clone());
+    write_batch(run, manager, all).await?;
+    with_state(run, |state| state.opening = None);
+    Ok(())
+}
+
+async fn write_batch(run: &Run, manager: HostId, batch: NodeLabels) -> Result<(), Failure> {
+    let queue = run.cache::<NodeQueue>();
+    let results = queue.label_all(&run.manager(manager)?, &batch).await?;
+    with_state(run, |state| {
+        // Other hosts may have queued newer values meanwhile.
+        state.unwritten.retain(|node, labels| {
+            !results.get(node).is_some_and(Result::is_ok) || *labels != batch[node]
+        });
+    });
+    results.into_values().collect()
+}
+
+/// The work that a run has left, after it has begun to change hosts.
+#[derive(Debug, Default)]
+pub struct Remaining {
+    pub hosts: Vec<HostId>,
+    /// Whether the labels name these hosts, so that `--resume` continues with them.
+    pub is_recorded: bool,
+    /// Whether the roll is safe to continue only with `--reboot`.
+    pub needs_reboots: bool,
+    /// The hosts on which the command has taken the engine out of its channel.
+    pub outside_channel: Vec<HostId>,
+}
+
+impl Remaining {
+    pub fn of(run: &Run) -> Self {
+        with_state(run, |state| {
+            if !state.has_begun {
+                return Self::default();
+            }
+            let hosts = || state.unfinished.values();
+            let outside = state.unfinished.iter();
+            let outside = outside.filter(|(_, it)| it.milestone == Some(Milestone::LeftChannel));
+            Self {
+                hosts: state.unfinished.keys().copied().collect(),
+                is_recorded: state.key.is_some()
+                    && state.opening.is_none()
+                    && hosts().any(|host| host.node.is_some()),
+                needs_reboots: hosts().any(|host| host.pending.reboots),
+                outside_channel: outside.map(|(id, _)| *id).collect(),
+            }
+        })
+    }
+}
