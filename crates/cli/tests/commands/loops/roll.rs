@@ -1,5 +1,5 @@
 //! A trial of `roll --reboot` with a command and one fault. The command must never run twice on a
-//! host, and the cluster must tolerate another roll afterwards.
+//! host within a run. The roll is then resumed, which must not repeat finished work, or starts over.
 
 use std::time::Duration;
 
@@ -12,8 +12,14 @@ use crate::loops::layout::Installed;
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 use crate::site::Site;
 
-/// Counts its runs. Clusters with a Windows worker are only rebooted.
-const COMMAND: [&str; 5] = ["--sudo", "--", "sh", "-c", "echo x >>/root/rolled"];
+/// Notes the boot of each of its runs. Clusters with a Windows worker are only rebooted.
+const COMMAND: [&str; 5] = [
+    "--sudo",
+    "--",
+    "sh",
+    "-c",
+    "cat /proc/sys/kernel/random/boot_id >>/root/rolled",
+];
 
 const ROLL: [&str; 3] = ["roll", "--yes", "--reboot"];
 
@@ -36,11 +42,15 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let disturbed = block_on_simulated(async {
         let cluster = installed.cluster().await?;
         let signals = plan.prepare(&cluster.fleet);
-        roll(&cluster, signals, false).await?;
+        let first = roll(&cluster, signals, false).await?;
         plan.end(&cluster.fleet).await;
         // `apply` starts an engine that a fault has stopped.
         repeat_until_done(&cluster, &["apply"]).await?;
-        repeat_until_done(&cluster, &ROLL).await
+        if seed % 4 == 0 || first.status == 0 {
+            repeat_until_done(&cluster, &line(&cluster, &[])).await
+        } else {
+            resume(&cluster, &first).await
+        }
     });
     disturbed.map_err(|why| format!("roll on {layout:?}\n{plan}\n{why}"))
 }
@@ -50,9 +60,8 @@ async fn roll(cluster: &Site, signals: Signals, must_end: bool) -> Result<Trace,
     let fleet = &cluster.fleet;
     let boot_id = |index| fleet.host(HostId(index), |host| host.boot_id.clone());
     let before: Vec<String> = (0..cluster.hosts.len()).map(boot_id).collect();
-    let has_windows = fleet.world(|world| world.hosts.iter().any(|host| host.windows.is_some()));
-    let command: &[&str] = if has_windows { &[] } else { &COMMAND };
-    let ran = cluster.run(&[&ROLL, command].concat(), signals).await?;
+    let has_windows = has_windows(cluster);
+    let ran = cluster.run(&line(cluster, &[]), signals).await?;
     check_run(fleet, &ran)?;
     if must_end {
         must_succeed(&ran)?;
@@ -75,6 +84,68 @@ async fn roll(cluster: &Site, signals: Signals, must_end: bool) -> Result<Trace,
         }
     }
     Ok(ran)
+}
+
+/// Resumes a roll. Each host must end up with the command and a later reboot, and those whose steps
+/// had all finished must be left alone.
+async fn resume(cluster: &Site, first: &Trace) -> Result<(), String> {
+    let state = |name: &&str| {
+        cluster.fleet.host(cluster.id(name), |host| {
+            let runs = host.files.text("/root/rolled").unwrap_or_default();
+            (runs, host.boot_id.clone())
+        })
+    };
+    let before: Vec<_> = cluster.hosts.keys().map(state).collect();
+    let resumed = repeat_until_done(cluster, &line(cluster, &["--resume"])).await;
+    if let Err(why) = resumed {
+        // The first run may have changed no host, or may have failed after the last one.
+        let is_over = cluster
+            .hosts
+            .keys()
+            .all(|it| has_finished(first, it, "reboot"));
+        let has_begun = before.iter().any(|(runs, _)| !runs.is_empty());
+        if !why.contains("[nothing-to-resume]") || has_begun && !is_over {
+            return Err(format!("{why}\nafter:\n{}", first.printed));
+        }
+        return repeat_until_done(cluster, &line(cluster, &[])).await;
+    }
+    for (name, (earlier_runs, earlier_boot)) in cluster.hosts.keys().zip(before) {
+        let (runs, boot) = state(name);
+        let problem = if !has_windows(cluster) && runs.lines().last().is_none_or(|it| it == boot) {
+            "lacks the command, or the reboot after it"
+        } else if has_finished(first, name, "run") && runs != earlier_runs {
+            "has run the command again"
+        } else if has_finished(first, name, "reboot") && boot != earlier_boot {
+            "was rebooted again"
+        } else {
+            continue;
+        };
+        return Err(format!("{name} {problem}, after:\n{}", first.printed));
+    }
+    Ok(())
+}
+
+/// Returns whether a run has completed the step of a host that starts with `verb`.
+fn has_finished(ran: &Trace, host: &str, verb: &str) -> bool {
+    let is_step = |event: &serde_json::Value| {
+        let step = &event["step"];
+        event["event"] == "step-started"
+            && step["host"] == host
+            && step["what"].as_str().is_some_and(|it| it.starts_with(verb))
+    };
+    let mut later = ran.events().skip_while(|event| !is_step(event));
+    let end = later.find(|event| event["event"] == "step-finished" && event["host"] == host);
+    end.is_some_and(|event| event["ok"] == true)
+}
+
+fn has_windows(cluster: &Site) -> bool {
+    let fleet = &cluster.fleet;
+    fleet.world(|world| world.hosts.iter().any(|host| host.windows.is_some()))
+}
+
+fn line(cluster: &Site, flags: &[&'static str]) -> Vec<&'static str> {
+    let command: &[&str] = if has_windows(cluster) { &[] } else { &COMMAND };
+    [&ROLL, flags, command].concat()
 }
 
 async fn repeat_until_done(cluster: &Site, words: &[&str]) -> Result<(), String> {
