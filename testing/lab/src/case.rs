@@ -162,6 +162,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::canary::run(test)),
     },
     Case {
+        name: "hard/swarm-resume",
+        about: "a killed roll is finished from an empty home directory, and changes no host twice",
+        hosts: &["m1", "m2", "m3"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::resume::run(test)),
+    },
+    Case {
         name: "hard/swarm-excuses",
         about: "neither monitoring containers nor pinned services excuse a setting that breaks a service",
         hosts: &["m1", "w1", "w2", "w3"],
@@ -688,7 +697,11 @@ impl TestContext {
     /// Starts a command with `config`.
     pub(crate) fn start(&self, config: &Config, words: &[&str]) -> Result<Running> {
         let path = self.save(config)?;
-        self.launchpad()?.start(&[words, &["-c", &path]].concat())
+        // Everything after `--` belongs to the operator's command.
+        let end = words.iter().position(|word| *word == "--");
+        let (own, command) = words.split_at(end.unwrap_or(words.len()));
+        self.launchpad()?
+            .start(&[own, &["-c", &path], command].concat())
     }
 
     /// Runs a command that must exit with `status`, and returns its output.

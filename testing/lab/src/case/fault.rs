@@ -624,6 +624,14 @@ END
         plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=1")),
     },
     Fault {
+        name: "command-repeated",
+        case: "hard/swarm-resume",
+        moment: "resumed",
+        about: "a host runs the command a second time",
+        sign: "the history of",
+        plant: |lab| Box::pin(on(lab, "m1", "echo command >>/srv/history")),
+    },
+    Fault {
         name: "excused-outage",
         case: "hard/swarm-excuses",
         moment: "deployed",

@@ -9,6 +9,7 @@ pub(super) mod ordinary;
 pub(super) mod packages;
 pub(super) mod recovery;
 mod reset;
+pub(super) mod resume;
 mod serving;
 pub(super) mod smoke_test;
 mod stack;

@@ -266,6 +266,13 @@ impl Run {
         shown(&self.lines)
     }
 
+    /// Parses stdout.
+    pub(crate) fn json(&self) -> Result<serde_json::Value> {
+        let stdout = self.lines.iter().filter(|it| it.stream == Stream::Stdout);
+        let text: String = stdout.map(|line| line.text.as_str()).collect();
+        Ok(serde_json::from_str(&text)?)
+    }
+
     fn save(&self, dir: &Path) -> Result<()> {
         let count = std::fs::read_dir(dir).map_or(0, Iterator::count);
         let verb = self.args.split_whitespace().next().unwrap_or("none");
