@@ -30,9 +30,8 @@ const FAILED: &str = "cannot change the node";
 /// Maximum number of ids in [`Marker::Pruned`], which every discovery reads.
 const MAX_PRUNED: usize = 50;
 
-/// Maximum number of nodes that [`NodeQueue::label_all`] updates at once. Each needs a process on
-/// the manager.
-const MAX_BATCH: usize = 100;
+/// Maximum number of nodes for which [`NodeQueue::label_all`] makes other updates wait.
+const MAX_BATCH: usize = 200;
 
 /// The values of labels by node id, as in [`Change::Label`].
 pub(crate) type NodeLabels = BTreeMap<String, BTreeMap<String, Option<String>>>;
@@ -253,7 +252,8 @@ impl NodeQueue {
         let mut results = Results::new();
         for batch in jobs.chunks(MAX_BATCH) {
             let _turn = self.turn.lock().await;
-            let mut answers = update(leader, batch).await?;
+            let (updates, mut answers) = prepare(leader, batch).await?;
+            answers.extend(write_in_turn(leader, &updates).await?);
             for Job { node, .. } in batch {
                 results.insert(node.clone(), take_answer(&mut answers, node));
             }
@@ -300,40 +300,97 @@ pub(crate) fn read_nodes<'a>(nodes: impl IntoIterator<Item = &'a str>, limit: Du
 
 pub(crate) type Results = BTreeMap<String, Result<(), Failure>>;
 
-/// Reads the nodes and writes their updated specs. The manager rejects the update of a node that
-/// has changed in between.
+/// The new spec of a node. The manager rejects it if the node has changed since `version`.
+struct Update {
+    node: String,
+    version: u64,
+    spec: Value,
+}
+
+/// A node takes about 20 ms, or several seconds if many nodes are joining and disks are busy.
+fn time_limit(nodes: usize) -> Duration {
+    Duration::from_secs(60 + 5 * nodes as u64)
+}
+
+/// Reads the nodes, and writes their updated specs at the same time.
 async fn update(leader: &LinuxHost, jobs: &[Job]) -> Result<Results, Failure> {
-    let nodes = jobs.iter().map(|job| job.node.as_str());
-    // A node takes about 20 ms, or several seconds if many nodes are joining and disks are busy.
-    let limit = Duration::from_secs(60 + 5 * jobs.len() as u64);
-    let read = leader.run(read_nodes(nodes, limit)).await;
-    let read = read.map_err(|error| explain(FAILED, &error))?;
-    let (request, mut results) = requests(jobs, &read.stdout_text());
-    if request.is_empty() {
+    let (updates, mut results) = prepare(leader, jobs).await?;
+    if updates.is_empty() {
         return Ok(results);
     }
-    let command = Command::script(UPDATE, Effect::Change)
-        .stdin(request)
-        .title("change nodes of the swarm")
-        .timeout(limit)
-        .docker();
-    let written = leader.run(command).await;
-    let written = written.map_err(|error| explain(FAILED, &error))?;
-    for line in written.stdout_text().lines() {
+    let mut request = String::new();
+    for update in &updates {
+        let _ = writeln!(
+            request,
+            "{} {} {}",
+            update.node, update.version, update.spec
+        );
+    }
+    let command = Command::script(UPDATE, Effect::Change).stdin(request);
+    for line in write(leader, command, updates.len()).await?.lines() {
         let (node, answer) = line.split_once(' ').unwrap_or((line, ""));
-        let result = match answer.trim_end().strip_suffix(" 200") {
-            Some(_) => Ok(()),
-            None => Err(refused(answer)),
-        };
-        results.insert(node.to_owned(), result);
+        results.insert(node.to_owned(), outcome(answer));
     }
     Ok(results)
 }
 
-/// Returns the update request, with one line per changed node, and the results for nodes that are
-/// already up to date or could not be read.
-fn requests(jobs: &[Job], read: &str) -> (String, Results) {
-    let mut request = String::new();
+/// Writes specs one after another with a single `curl`. Starting one for each of 1000 nodes would
+/// take the manager's processors 12 s.
+async fn write_in_turn(leader: &LinuxHost, updates: &[Update]) -> Result<Results, Failure> {
+    if updates.is_empty() {
+        return Ok(Results::new());
+    }
+    let transfer = |Update {
+                        node,
+                        version,
+                        spec,
+                    }: &Update| {
+        let quoted = spec.to_string().replace('\\', r"\\").replace('"', r#"\""#);
+        format!(
+            "url = \"http://localhost/nodes/{node}/update?version={version}\"\n\
+             unix-socket = /var/run/docker.sock\nsilent\nshow-error\nmax-time = 60\n\
+             header = \"Content-Type: application/json\"\n\
+             write-out = \" %{{http_code}}\\t\"\ndata-binary = \"{quoted}\"\n"
+        )
+    };
+    let transfers: Vec<String> = updates.iter().map(transfer).collect();
+    let command = Command::words(["curl", "--config", "-"], Effect::Change);
+    let command = command.stdin(transfers.join("next\n"));
+    let answers = write(leader, command, updates.len()).await?;
+    let nodes = updates.iter().map(|update| update.node.clone());
+    Ok(nodes.zip(answers.split('\t').map(outcome)).collect())
+}
+
+async fn write(leader: &LinuxHost, command: Command, nodes: usize) -> Result<String, Failure> {
+    let command = command
+        .title("change nodes of the swarm")
+        .timeout(time_limit(nodes))
+        .docker();
+    let written = leader.run(command).await;
+    let written = written.map_err(|error| explain(FAILED, &error))?;
+    Ok(written.stdout_text().into_owned())
+}
+
+/// Interprets a response that is followed by its HTTP status.
+fn outcome(answer: &str) -> Result<(), Failure> {
+    if answer.trim_end().ends_with(" 200") {
+        return Ok(());
+    }
+    Err(refused(answer))
+}
+
+/// Reads the nodes, and returns what [`requests`] makes of them.
+async fn prepare(leader: &LinuxHost, jobs: &[Job]) -> Result<(Vec<Update>, Results), Failure> {
+    let nodes = jobs.iter().map(|job| job.node.as_str());
+    let read = leader.run(read_nodes(nodes, time_limit(jobs.len()))).await;
+    let read = read.map_err(|error| explain(FAILED, &error))?;
+    Ok(requests(jobs, &read.stdout_text()))
+}
+
+/// Returns an update for each changed node, and the results for nodes that are already up to date
+/// or could not be read.
+fn requests(jobs: &[Job], read: &str) -> (Vec<Update>, Results) {
+    let mut updates = Vec::new();
     let mut results = Results::new();
     for (job, line) in jobs.iter().zip(read.lines()) {
         let Ok(mut node) = serde_json::from_str::<Node>(line) else {
@@ -344,10 +401,13 @@ fn requests(jobs: &[Job], read: &str) -> (String, Results) {
             results.insert(job.node.clone(), Ok(()));
             continue;
         }
-        let (id, version, spec) = (&node.id, node.version.index, Value::Object(node.spec));
-        let _ = writeln!(request, "{id} {version} {spec}");
+        updates.push(Update {
+            node: node.id,
+            version: node.version.index,
+            spec: Value::Object(node.spec),
+        });
     }
-    (request, results)
+    (updates, results)
 }
 
 /// Converts an error response, such as `{"message":"…"} 500`, to a failure.
@@ -381,10 +441,11 @@ mod tests {
 {"ID":"x3","Version":{"Index":8},"Spec":{"Labels":null,"Availability":"drain"}}
 "#;
 
-        let (request, results) = requests(&[job("x1"), job("x2"), job("x3"), job("x4")], read);
+        let (updates, results) = requests(&[job("x1"), job("x2"), job("x3"), job("x4")], read);
 
+        let line = |it: &Update| format!("{} {} {}\n", it.node, it.version, it.spec);
         assert_eq!(
-            request,
+            updates.iter().map(line).collect::<String>(),
             r#"x1 7 {"Labels":{"a":"b c","z":"1"},"Name":"n","Role":"worker"}
 x3 8 {"Availability":"drain","Labels":{"a":"b c"}}
 "#

@@ -94,23 +94,28 @@ fn curl(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
             Ok(arguments) => arguments,
             Err(status) => return status,
         };
-        let args = match parse(&arguments) {
-            Ok(args) => args,
-            Err(option) if is_real(&option) => {
-                return invocation.not_simulated(&format!("option {option}"));
+        let mut operations = Vec::new();
+        for words in arguments.split(|word| word == "--next") {
+            match parse(words) {
+                Ok(args) if args.urls.is_empty() => {
+                    invocation.complain(&format!("curl: no URL specified!\n{TRY}"));
+                    return 2;
+                }
+                Ok(args) => operations.push(args),
+                Err(option) if is_real(&option) => {
+                    return invocation.not_simulated(&format!("option {option}"));
+                }
+                Err(option) => {
+                    invocation.complain(&format!("curl: option {option}: is unknown\n{TRY}"));
+                    return 2;
+                }
             }
-            Err(option) => {
-                invocation.complain(&format!("curl: option {option}: is unknown\n{TRY}"));
-                return 2;
-            }
-        };
-        if args.urls.is_empty() {
-            invocation.complain(&format!("curl: no URL specified!\n{TRY}"));
-            return 2;
         }
         let mut status = 0;
-        for url in args.urls.clone() {
-            status = one(invocation, &args, &url).await;
+        for args in &operations {
+            for url in &args.urls {
+                status = one(invocation, args, url).await;
+            }
         }
         status
     })

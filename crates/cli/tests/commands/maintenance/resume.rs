@@ -118,10 +118,10 @@ async fn a_reboot_during_which_the_run_was_killed_is_not_repeated() {
 
 #[tokio::test(start_paused = true)]
 async fn a_roll_that_has_labelled_only_some_nodes_is_not_resumed() {
-    let site = site(HOSTS, &[]).await;
+    let site = site(HOSTS, &["w1"]).await;
     let has_label = "docker node inspect $(docker node ls -q) | grep -q launchpad.roll";
-    // All updates of nodes fail after the first.
-    let wrapper = r#"case "$*" in *update*) ! test -e /tmp/once || exit 7; : >/tmp/once; esac
+    // Only the first batch of labels is written.
+    let wrapper = r#"case "$*" in *--config*) ! test -e /tmp/once || exit 7; : >/tmp/once; esac
         exec /usr/bin/curl "$@""#;
     for name in ["m1", "m2", "m3"] {
         let script = format!("echo '{wrapper}' >/usr/local/bin/curl; chmod +x /usr/local/bin/curl");
@@ -134,10 +134,7 @@ async fn a_roll_that_has_labelled_only_some_nodes_is_not_resumed() {
 
     site.on("m1", has_label).await;
     assert_has(&failed.stderr, "cannot record the progress of the roll");
-    assert_has(
-        &suggested(&failed)[0],
-        "--only m1,m2,m3,w1,w2 --yes --reboot",
-    );
+    assert_has(&suggested(&failed)[0], "--only w1,w2 --yes --reboot");
     site.expect_refusal(RESUME, "has not recorded all its hosts")
         .await;
 }
