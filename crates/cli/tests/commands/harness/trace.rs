@@ -142,7 +142,7 @@ pub(crate) async fn run_amended(
         config,
         words,
         signals,
-        amend_phases,
+        |world| world.amend_phases = amend_phases,
     )
     .await
 }
@@ -154,6 +154,8 @@ pub(crate) struct Series {
     config: String,
     /// Matches the violations that a documented limit explains.
     pub(crate) limit: Option<regex::Regex>,
+    /// Whether the runs print how to continue. Rehearsals do not.
+    pub(crate) suggests_commands: bool,
 }
 
 impl Series {
@@ -163,6 +165,7 @@ impl Series {
             judge: Judge::of_series(fleet),
             config,
             limit: None,
+            suggests_commands: false,
         }
     }
 
@@ -174,7 +177,11 @@ impl Series {
             self.config.clone(),
             words,
             signals,
-            None,
+            |world| {
+                if self.suggests_commands {
+                    world.policy = cli::world::RunPolicy::REAL;
+                }
+            },
         )
         .await
     }
@@ -209,13 +216,13 @@ pub(crate) async fn execute(
     config: String,
     words: &[&str],
     signals: Signals,
-    amend_phases: Option<cli::world::AmendPhases>,
+    adjust: impl FnOnce(&mut cli::world::World),
 ) -> Result<Trace, String> {
     let printed = Capture::default();
     let event_log = EventRecorder::default();
     let forbidden = Forbidden::of(fleet, &config, words);
     let mut world = world(fleet, config, &printed, signals);
-    world.amend_phases = amend_phases;
+    adjust(&mut world);
     world.listeners.push(Arc::new(event_log.clone()));
     let line = [&[words[0], "-c", "-"], &words[1..]].concat();
     let timeout = Duration::from_secs(6 * 3600);

@@ -328,7 +328,7 @@ impl<'a> Scene<'a> {
             document.to_string(),
             words,
             signals,
-            None,
+            |_| {},
         )
         .await?;
         check_run(&self.fleet, &ran).map(|()| ran)

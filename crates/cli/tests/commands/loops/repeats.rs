@@ -169,6 +169,7 @@ impl Trial {
             Change::Scripted => self.command(&site, "{}", script(&site, BREAKING_COMMAND).await),
         };
         let mut series = Series::new(&site.fleet, config);
+        series.suggests_commands = true;
         series.limit = self.expected_violations(None);
         runs.push(series.run(&words, self.signals()).await?);
         series.limit = self.expected_violations(runs.first());
@@ -248,6 +249,7 @@ impl Trial {
         if self.crashes_late() {
             // A replica that crashes late can pass for a working one.
             patterns.push("^a drain left `fragile`".to_owned());
+            patterns.push("^`[^`]*fragile` loses its last replica".to_owned());
         }
         // The next run does not know what a drain that was cut short has stopped, so it tests one replica again.
         let cut_short = Regex::new(r"(\w+): still running after .*: drain the node").unwrap();

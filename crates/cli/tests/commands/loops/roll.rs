@@ -102,7 +102,7 @@ async fn resume(cluster: &Site, first: &Trace) -> Result<(), String> {
         let is_over = cluster
             .hosts
             .keys()
-            .all(|it| has_finished(first, it, "reboot"));
+            .all(|it| has_finished(first, cluster.id(it), "reboot"));
         let has_begun = before.iter().any(|(runs, _)| !runs.is_empty());
         if !why.contains("[nothing-to-resume]") || has_begun && !is_over {
             return Err(format!("{why}\nafter:\n{}", first.printed));
@@ -113,9 +113,9 @@ async fn resume(cluster: &Site, first: &Trace) -> Result<(), String> {
         let (runs, boot) = state(name);
         let problem = if !has_windows(cluster) && runs.lines().last().is_none_or(|it| it == boot) {
             "lacks the command, or the reboot after it"
-        } else if has_finished(first, name, "run") && runs != earlier_runs {
+        } else if has_finished(first, cluster.id(name), "run") && runs != earlier_runs {
             "has run the command again"
-        } else if has_finished(first, name, "reboot") && boot != earlier_boot {
+        } else if has_finished(first, cluster.id(name), "reboot") && boot != earlier_boot {
             "was rebooted again"
         } else {
             continue;
@@ -126,15 +126,18 @@ async fn resume(cluster: &Site, first: &Trace) -> Result<(), String> {
 }
 
 /// Returns whether a run has completed the step of a host that starts with `verb`.
-fn has_finished(ran: &Trace, host: &str, verb: &str) -> bool {
+fn has_finished(ran: &Trace, host: HostId, verb: &str) -> bool {
+    let is_host = |name: &serde_json::Value| {
+        name.as_str().and_then(|name| ran.hosts.get(name)) == Some(&host)
+    };
     let is_step = |event: &serde_json::Value| {
         let step = &event["step"];
         event["event"] == "step-started"
-            && step["host"] == host
+            && is_host(&step["host"])
             && step["what"].as_str().is_some_and(|it| it.starts_with(verb))
     };
     let mut later = ran.events().skip_while(|event| !is_step(event));
-    let end = later.find(|event| event["event"] == "step-finished" && event["host"] == host);
+    let end = later.find(|event| event["event"] == "step-finished" && is_host(&event["host"]));
     end.is_some_and(|event| event["ok"] == true)
 }
 
