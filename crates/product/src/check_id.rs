@@ -218,6 +218,7 @@ checks! {
     MixedSystems "mixed-systems" Required Run "`roll` runs one command on Linux and on Windows"
     Reboot "reboot" Required Run "a host cannot be rebooted"
     ScheduledShutdown "scheduled-shutdown" Skippable Run "the command of `roll` may shut its host down, or a shutdown is scheduled"
+    EngineMajor "engine-major" Required Run "a `roll` changes the major version of an engine"
     EngineChannel "engine-channel" Skippable Run "the command of `roll` has taken an engine out of the channel"
     IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command can run without"
     OtherRun "other-run" Required Run "another run holds the lock"

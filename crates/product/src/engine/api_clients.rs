@@ -91,7 +91,8 @@ fn socket_user(service: &Value) -> Option<String> {
     (has_socket && !Origin::of(name, image).is_vendor()).then(|| name.to_owned())
 }
 
-async fn socket_users(run: &Run, id: HostId) -> Result<Vec<String>, Failure> {
+/// Asks a manager for the names of the services that mount the socket.
+pub(crate) async fn socket_users(run: &Run, id: HostId) -> Result<Vec<String>, Failure> {
     let command = Command::script(READ_SERVICES, Effect::Read)
         .title("read the mounts of the services")
         .timeout(Duration::from_secs(60))

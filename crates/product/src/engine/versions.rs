@@ -45,7 +45,7 @@ pub(super) fn is_older_than_channel(run: &Run, version: &str, newest: Option<&st
 }
 
 /// Parses the version of an engine or of its package (`5:25.0.8m1-1`), without epoch and suffix.
-pub(super) fn release(text: &str) -> Option<Version> {
+pub(crate) fn release(text: &str) -> Option<Version> {
     let text = text.split_once(':').map_or(text, |(_, rest)| rest);
     let numbers = text
         .split(|c: char| !c.is_ascii_digit() && c != '.')

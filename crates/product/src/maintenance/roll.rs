@@ -240,6 +240,7 @@ async fn run_and_check(
     progress::reach(cx, id, Milestone::CommandStarted, hosts).await;
     run_command(cx, id).await?;
     progress::reach(cx, id, Milestone::Changed, hosts).await;
+    roll_aftermath::warn_of_new_major(cx, id, hosts).await;
     check_engine(cx, id, hosts).await?;
     let checked = Shutdowns::read(cx, id, facts).await?.check(cx, id, &before);
     if checked.is_err() {
@@ -311,6 +312,7 @@ async fn reboot_host(
     }
     reboot(cx, id, &booted, false).await?;
     progress::reach(cx, id, Milestone::Rebooted, hosts).await;
+    roll_aftermath::warn_of_new_major(cx, id, hosts).await;
     match cx.run.roll().command.is_empty() {
         true => Ok(()),
         // The command may have prepared an upgrade that the boot installs.

@@ -2,18 +2,21 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use config::{Mcr, Suggest};
+use config::{Mcr, Suggest, Version};
 use configurer::Boot;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 
 use crate::check_id::CheckId;
+use crate::engine::api_clients::socket_users;
+use crate::engine::versions::release;
 use crate::facts::Facts;
 use crate::maintenance::shutdown_words;
-use crate::run::ClusterDomain;
 use crate::run::failure::{Classify as _, explain};
+use crate::run::{ClusterDomain, Hosts};
 
 /// Timeout for an answer. The command may have restarted sshd or the network.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -117,6 +120,54 @@ pub(super) fn left_channel(cx: &Context<ClusterDomain>, version: &str) -> Failur
          host, or set `spec.mcr.channel` to the new release, then check with `{}`",
         config.command_line(Suggest::Plan)
     )))
+}
+
+/// The changes of the engine's major version that the run has warned of, as old and new number.
+#[derive(Default)]
+struct NewMajors(Mutex<BTreeSet<(u64, u64)>>);
+
+/// Warns at the first host whose engine has got another major version since its facts were read.
+/// Clients that the new API rejects keep running, so no wait for workloads notices them.
+pub(super) async fn warn_of_new_major(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) {
+    let Some((old, new)) = versions(cx, id, &hosts[id].facts).await else {
+        return;
+    };
+    let is_new = |majors: &mut BTreeSet<_>| majors.insert((old.major(), new.major()));
+    let warned = cx.run.cache::<NewMajors>();
+    if old.major() == new.major()
+        || !is_new(&mut warned.0.lock().unwrap_or_else(PoisonError::into_inner))
+    {
+        return;
+    }
+    // The engine of this host may be restarting.
+    let other = cx.run.managers().into_iter().find(|other| *other != id);
+    let users = match socket_users(&cx.run, other.unwrap_or(id)).await {
+        Ok(names) if names.is_empty() => "no service mounts its socket".to_owned(),
+        Ok(names) => format!("these services mount its socket: {}", names.join(", ")),
+        Err(failure) => format!("the services that mount its socket are unknown: {failure}"),
+    };
+    cx.warn_of(
+        CheckId::EngineMajor.as_str(),
+        Some(id),
+        format!("the roll changes the engine's major version, from {old} to {new}; {users}"),
+        Some(
+            "check that the programs which use the engine's API support the new version. To stop \
+             after this host, press Ctrl-C once",
+        ),
+    );
+}
+
+/// Returns the version that ran before, and the one that is installed now. This serves only a
+/// warning, so it does not wait for a host that does not answer.
+async fn versions(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    before: &Facts,
+) -> Option<(Version, Version)> {
+    let old = release(before.engine_version()?)?;
+    let command = before.platform().ok()?.engine_versions();
+    let output = cx.run.host(id).ok()?.run(command).await.ok()?;
+    Some((old, release(output.stdout_text().lines().next()?.trim())?))
 }
 
 /// An engine that was outside the channel before may still get patches of its own release.

@@ -82,6 +82,27 @@ async fn an_engine_is_upgraded_only_with_the_operating_system() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_roll_warns_once_of_a_new_major_version_and_names_the_users_of_the_socket() {
+    let site = installed(&["m1", "w1", "w2"], &[]).await;
+    let create = "docker service create --detach --replicas 0 --name proxy \
+        --mount type=bind,src=/var/run/docker.sock,dst=/var/run/docker.sock nginx";
+    site.on("m1", create).await;
+    for name in ["w1", "w2"] {
+        let upgrade = "echo 'apt-get update && apt-get -y upgrade' >/root/patch";
+        site.on(name, upgrade).await;
+    }
+    let roll = "roll --yes --only worker --reboot --sudo -- sh /root/patch";
+
+    let unchanged = site.expect(roll, 0).await;
+    site.fleet.offer_engine(&["docker.io=27.5.1+dfsg1-1"]);
+    let upgraded = site.expect(roll, 0).await;
+
+    assert!(!unchanged.stderr.contains("WARN"), "{}", unchanged.stderr);
+    assert_has(&upgraded.stderr, "these services mount its socket: proxy");
+    assert_eq!(upgraded.stderr.matches("[engine-major]").count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_engine_that_cannot_join_a_swarm_is_refused_before_any_change() {
     let live_restore =
         r#"echo '{"live-restore": true}' >/etc/docker/daemon.json && systemctl restart docker"#;
