@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use self::cause::{Cause, Class};
 use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
 use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node::Node;
 use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
@@ -177,10 +178,13 @@ async fn add_pods(
     nodes: &Interruptions,
     forecast: &mut Forecast,
 ) -> Result<bool, Failure> {
+    // MKE may be back by the first drain, which then stops pods that this plan cannot name.
+    let is_silent =
+        !nodes.is_empty() && Kubernetes::is_used(hosts) && responding_manager(hosts).is_none();
     let kubernetes = match kubernetes {
         Some(kubernetes) => kubernetes,
         None if !Kubernetes::is_installed(hosts)
-            || nodes.iter().all(|(_, how)| how.evicts_pods()) =>
+            || !is_silent && nodes.iter().all(|(_, how)| how.evicts_pods()) =>
         {
             return Ok(false);
         }

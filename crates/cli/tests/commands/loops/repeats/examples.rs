@@ -38,6 +38,22 @@ impl Trial {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_roll_that_is_resumed_while_mke_starts_says_that_its_pods_are_unknown() {
+    let trial = Trial {
+        workers: 2,
+        rollout: REBOOT,
+        change: Change::Harmless,
+        // The only manager is booting.
+        interruption: (35, 2),
+        actions: vec![Action::Paste(0)],
+        ..Trial::example()
+    };
+
+    trial.run().unwrap();
+}
+
+#[test]
 fn the_judge_notices_a_repetition_that_has_forgotten_the_first_run() {
     let forget = "for node in w1 w2 w3; do docker node update --label-rm com.mirantis.launchpad.downtime $node; done; true";
     let trial = Trial {
