@@ -26,6 +26,9 @@ const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can'
     modify cluster state. Please run this command on a manager node or promote the current node to \
     a manager.";
 
+const OTHER_FLEET: &str = "simulated hosts can restore a swarm only in the `fleet up` process in \
+    which it was backed up";
+
 /// How long a new leader waits for a node before it reports the node as down.
 const GRACE: Duration = Duration::from_secs(30);
 
@@ -134,10 +137,18 @@ pub(crate) fn adopt(world: &mut World, host: HostId, now: Duration) {
 
 /// Lets an engine that is in no swarm use the files of a manager, as it does if it is forced. That needs no
 /// `docker-state.json`.
-pub fn adopt_unloaded(world: &mut World, host: HostId, now: Duration) {
+///
+/// # Errors
+///
+/// Fails if the files belong to no swarm of this fleet. They only refer to its state.
+pub fn adopt_unloaded(world: &mut World, host: HostId, now: Duration) -> Result<(), EngineError> {
     if world.engine(host).membership.is_none() && disk(world, host, now).has("swarm/raft") {
         adopt_from(world, host, "swarm/state.json", now);
+        if world.engine(host).membership.is_none() {
+            return Err(EngineError::new(500, OTHER_FLEET));
+        }
     }
+    Ok(())
 }
 
 fn adopt_from(world: &mut World, host: HostId, file: &str, now: Duration) {

@@ -62,7 +62,7 @@ impl Docker<'_> {
         let (node, took) = self
             .engine(|world, host, now| {
                 if is_forced {
-                    recovery::adopt_unloaded(world, host, now);
+                    recovery::adopt_unloaded(world, host, now)?;
                 }
                 match is_forced && world.engine(host).membership.is_some() {
                     true => recovery::force_new_cluster(world, host, &request, now),
