@@ -144,6 +144,15 @@ pub(super) fn highlights(history: &History) -> Vec<String> {
     let done = history.work.iter().filter(|work| work.ok == Some(true));
     let steps = Vec::from_iter(done.map(|work| &work.step));
     let mut all = releases::changed(history);
+    // The step that finishes an interrupted restore has no effect of its own.
+    if steps.iter().any(|step| step.phase == "restore-swarm") {
+        all.insert(0, "swarm restored".to_owned());
+    }
+    if let Some(backup) = &history.restored_backup
+        && let Some(first) = all.iter_mut().find(|text| text.ends_with(" restored"))
+    {
+        *first = format!("{first} from {backup}");
+    }
     if history.has_done(Effect::ForcesSwarm) {
         all.push("new swarm forced".to_owned());
     }

@@ -42,6 +42,8 @@ pub struct History {
     pub first_failures: BTreeMap<String, (u64, String)>,
     /// The steps that were started, ordered by start time.
     pub work: Vec<Work>,
+    /// The file name of the backup that the run restores.
+    pub(super) restored_backup: Option<String>,
     /// The latest plan, without the phase-specific change data.
     pub plan: Option<PlanReport>,
     /// When the plan was made, in milliseconds since the start of the run.
@@ -457,6 +459,9 @@ impl History {
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         let key = (step.phase.clone(), step.host.clone());
         self.open.insert(key, self.work.len());
+        if step.phase.starts_with("restore-") {
+            self.restored_backup = step.change["backup"].as_str().map(str::to_owned);
+        }
         let mut kept = without_change(step);
         kept.predicts = versions_of(step);
         // Mark the version as unknown until the result is confirmed: the step may fail, and events
