@@ -24,6 +24,7 @@ mod passphrase;
 mod proof;
 mod removal;
 mod store;
+mod swarm_files;
 mod sys;
 mod verification;
 

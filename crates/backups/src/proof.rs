@@ -5,16 +5,15 @@
 use std::io::{self, BufRead as _, BufReader, Read};
 
 use flate2::bufread::MultiGzDecoder;
+use product::archive::stored_backup::Details;
 use product::backup::check::BackupCheck;
-use product::backup::swarm::certificate_expiry;
 use secrecy::SecretString;
 
 use crate::held::Held;
 use crate::openpgp;
+use crate::swarm_files::SwarmFiles;
 
-/// The certificate of the manager in a backup of the swarm.
-const NODE_CERTIFICATE: &[u8] = b"swarm/certificates/swarm-node.crt";
-const MAX_CERTIFICATE_SIZE: u64 = 1 << 20;
+const MAX_SWARM_FILE_SIZE: u64 = 1 << 20;
 const GZIP: &[u8] = b"\x1f\x8b";
 
 pub(crate) type Stream = Box<dyn Read + Send>;
@@ -39,9 +38,9 @@ pub(crate) fn is_encrypted(file: &Held) -> io::Result<bool> {
     Ok(check.is_encrypted())
 }
 
-/// Returns the expiry of the node's certificate, if the archive has one. `passphrase` is `None` for
+/// Returns the details that the files of a swarm in the archive show. `passphrase` is `None` for
 /// a file that is not encrypted.
-pub(crate) fn prove(file: &Held, passphrase: Option<&SecretString>) -> Result<Option<i64>, Flaw> {
+pub(crate) fn prove(file: &Held, passphrase: Option<&SecretString>) -> Result<Details, Flaw> {
     let Some(passphrase) = passphrase else {
         let read = unzip(file.clone()).and_then(|plain| read_archive(plain, true));
         return read.map_err(Flaw::NoArchive);
@@ -72,19 +71,19 @@ pub(crate) fn unzip<'r>(stream: impl Read + Send + 'r) -> io::Result<Box<dyn Rea
 }
 
 /// `needs_end` requires the end marker, which alone shows that an unencrypted archive is complete.
-fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Option<i64>> {
+fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Details> {
     let mut archive = tar::Archive::new(Watched::new(stream));
-    let (mut has_content, mut expires) = (false, None);
+    let (mut has_content, mut files) = (false, SwarmFiles::default());
     // The errors of `tar` quote the content, which may be secret.
     let invalid = |_| io::Error::other("it is not a complete tar archive");
     // Without `raw`, long names of any size are read into memory.
     for entry in archive.entries()?.raw(true) {
         let entry = entry.map_err(invalid)?;
         has_content |= entry.header().entry_type().is_file() && entry.size() > 0;
-        if *entry.path_bytes() == *NODE_CERTIFICATE {
-            let mut pem = Vec::new();
-            entry.take(MAX_CERTIFICATE_SIZE).read_to_end(&mut pem)?;
-            expires = certificate_expiry(&pem);
+        let content = files.content_of(&entry.path_bytes());
+        if let Some(content) = content {
+            content.clear();
+            entry.take(MAX_SWARM_FILE_SIZE).read_to_end(content)?;
         }
     }
     let mut rest = archive.into_inner();
@@ -96,7 +95,7 @@ fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Option<i64>> {
     }
     // The checksum of gzip follows the archive.
     io::copy(&mut rest, &mut io::sink())?;
-    Ok(expires)
+    Ok(files.details())
 }
 
 /// A reader that remembers how its stream has ended.

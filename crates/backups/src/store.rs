@@ -9,9 +9,7 @@ use std::thread::JoinHandle;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use localfile::private::{create_private_dirs, temp_file_beside};
-use product::archive::stored_backup::{
-    Details, Origin, Part, SWARM_EXPIRES, StoredBackup, UNPROVED,
-};
+use product::archive::stored_backup::{Details, Origin, Part, StoredBackup, UNPROVED};
 use product::backup::store::{BackupStore, BackupWriter, Backups, Obstacle, SavedBackup};
 use secrecy::{ExposeSecret as _, SecretString};
 use tempfile::NamedTempFile;
@@ -302,16 +300,13 @@ fn rename_if_absent(file: NamedTempFile, path: &Path) -> io::Result<std::fs::Fil
     }
 }
 
-/// Returns the detail that the proof of a new file adds to the manifest, if any.
-fn prove(file: &Held, passphrase: &SecretString) -> io::Result<Option<(String, String)>> {
+/// Returns the details that the proof of a new file adds to the manifest.
+fn prove(file: &Held, passphrase: &SecretString) -> io::Result<Details> {
     let proved = match proof::is_encrypted(file)? {
         true => proof::prove(file, Some(passphrase)).map_err(|flaw| flaw.to_string()),
         false => Err("it is not encrypted in a known format".to_owned()),
     };
-    Ok(match proved {
-        Ok(expires) => expires.map(|at| (SWARM_EXPIRES.to_owned(), at.to_string())),
-        Err(reason) => Some((UNPROVED.to_owned(), reason)),
-    })
+    Ok(proved.unwrap_or_else(|reason| [(UNPROVED.to_owned(), reason)].into()))
 }
 
 fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {

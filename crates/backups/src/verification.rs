@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use product::archive::stored_backup::{Details, Part, SWARM_EXPIRES, UNPROVED};
+use product::archive::stored_backup::{Details, Part, UNPROVED};
 use product::backup::check::BackupCheck;
 use product::backup::store::{BackupSource, VerifiedBackup};
 use secrecy::SecretString;
@@ -102,9 +102,7 @@ impl Checked {
             let is_known = details.contains_key(UNPROVED);
             let passphrase = passphrase.as_ref().filter(|_| file.is_encrypted);
             match proof::prove(&file.held, passphrase) {
-                Ok(expires) => {
-                    details.extend(expires.map(|at| (SWARM_EXPIRES.to_owned(), at.to_string())));
-                }
+                Ok(shown) => details.extend(shown),
                 Err(flaw @ (Flaw::Damaged(_) | Flaw::WrongPassphrase)) if !is_known => {
                     return Err(damaged(&path, &flaw.to_string()));
                 }

@@ -10,7 +10,7 @@ use config::{Stack, Suggest, Version};
 use phase::event::AVAILABILITY;
 use phase::step::REQUESTED;
 use phase::{
-    Check, Cleanup, Context, Disruption, Failure, Finding, HostId, Known, Phase, Plan, Scope, Step,
+    Check, Cleanup, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step,
 };
 use rig::command::{Command, Effect};
 use rustls::pki_types::CertificateDer;
@@ -108,7 +108,7 @@ impl Phase<ClusterDomain> for BackUpSwarm {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let (id, facts) = (step.host, &hosts[step.host].facts);
-        let (store, details) = (&self.0.store, details(cx, id, facts));
+        let (store, details) = (&self.0.store, details(facts));
         let opened = if cx.run.has(Stack::Mke) {
             store.open_part(Part::Swarm, details)
         } else {
@@ -193,16 +193,19 @@ pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
     certificate.expires().as_secs().try_into().ok()
 }
 
-fn details(cx: &Context<ClusterDomain>, id: HostId, facts: &Facts) -> Details {
+/// Returns the id of the node that a certificate in PEM format was issued to.
+pub fn certificate_node(pem: &[u8]) -> Option<String> {
+    let certificate = Certificate::read(&CertificateDer::from_pem_slice(pem).ok()?)?;
+    Some(certificate.name().to_owned())
+}
+
+fn details(facts: &Facts) -> Details {
     let engine = facts.engine_version().unwrap_or_default();
     let mut details = pool_flags::details(&facts.swarm);
-    details.extend([
-        (
-            SWARM_ADDRESS.to_owned(),
-            cx.run.advertise_address(id, facts).clone(),
-        ),
-        (SWARM_ENGINE.to_owned(), engine.to_owned()),
-    ]);
+    details.insert(SWARM_ENGINE.to_owned(), engine.to_owned());
+    // A node that launchpad has not joined may have another address than the configuration selects.
+    let address = facts.swarm.address;
+    details.extend(address.map(|address| (SWARM_ADDRESS.to_owned(), address.to_string())));
     details
 }
 

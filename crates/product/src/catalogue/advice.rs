@@ -6,6 +6,7 @@ use phase::{Finding, HostId};
 use crate::archive::stored_backup::{Condition, Part, SWARM_ADDRESS, StoredBackup};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
+use crate::facts::Facts;
 use crate::run::Run;
 
 /// The flag of `restore` that accepts the backup of another cluster.
@@ -69,7 +70,7 @@ impl Catalogue<'_> {
         let address = backup.detail(Part::Swarm, SWARM_ADDRESS);
         let fits = |id: HostId| {
             let facts = self.hosts.facts_of(id);
-            facts.is_none_or(|facts| Some(&*run.advertise_address(id, facts)) == address)
+            facts.is_none_or(|facts| address.is_some_and(|it| has_address(run, id, facts, it)))
         };
         !self.hosts.cluster.has_swarm()
             && backup.has_valid_swarm(self.now)
@@ -149,4 +150,10 @@ fn command(run: &Run, backup: &StoredBackup, options: &[&str]) -> String {
     let backup = backup.name();
     run.config
         .command_line(Suggest::Restore { backup, options })
+}
+
+/// Returns whether a host can have `address` in a swarm. A configured one may be translated by NAT.
+pub(crate) fn has_address(run: &Run, id: HostId, facts: &Facts, address: &str) -> bool {
+    let mut own = facts.network.addresses.iter();
+    run.advertise_address(id, facts) == address || own.any(|it| address.parse() == Ok(it.address))
 }

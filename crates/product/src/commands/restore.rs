@@ -21,6 +21,7 @@ use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
 use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
+use crate::restore::inspect_restore::InspectRestore;
 use crate::restore::mke_swarm::MkeSwarm;
 use crate::restore::plain_swarm::PlainSwarm;
 use crate::restore::remove_mke::RemoveMke;
@@ -85,6 +86,10 @@ pub fn restore(
         (Mke, Box::new(ValidateBundle)),
         (Mke, Box::new(back_up)),
     ];
+    let mut manager = lists::installing(stack, connecting, msr);
+    if job.swarm {
+        manager.observe.push(Box::new(InspectRestore));
+    }
     Manager {
         checks: stack.select(checks),
         list: stack.select(list),
@@ -93,7 +98,7 @@ pub fn restore(
                 .map(|first| lists::start_engines(stack, first))
                 .or_else(|| swarm_first(hosts, &swarm))
         }),
-        ..lists::installing(stack, connecting, msr)
+        ..manager
     }
 }
 

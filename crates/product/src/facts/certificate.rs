@@ -63,6 +63,10 @@ impl Certificate {
         Self::read(&CertificateDer::from_pem_slice(text.as_bytes()).ok()?)
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// Returns the name and the expiry.
     pub(crate) fn summary(&self) -> String {
         format!("`{}`, valid until {}", self.name, self.last_day)

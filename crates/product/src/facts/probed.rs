@@ -27,6 +27,10 @@ pub struct Probed {
     /// the engine may be installed or upgraded.
     #[serde(skip)]
     pub newest_engine: Option<String>,
+    /// The record of the backup that the node's swarm was restored from, or an empty text. Only
+    /// probed by a restore of the swarm.
+    #[serde(skip)]
+    pub restore_record: String,
     /// Whether dnf has no usable repository. Only probed if something must be installed.
     #[serde(skip)]
     pub lacks_repositories: bool,

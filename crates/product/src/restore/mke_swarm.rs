@@ -11,15 +11,19 @@ use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
 use crate::discovery::poll_facts;
 use crate::facts::Facts;
-use crate::recovery::addresses::{Addresses, NODE_STATE};
-use crate::recovery::force_new_swarm::force_on;
-use crate::restore::restore_swarm::{Procedure, Restore, expiry, manager_at, unpack};
+use crate::recovery::addresses::NODE_STATE;
+use crate::restore::restore_swarm::{
+    Extent, Procedure, Restore, expiry, force, manager_at, unpack,
+};
 use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::markers::mark;
 
 /// Timeout for the engine to start and to read the restored state.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
+
+const SIMULATION_HINT: &str =
+    "simulated hosts can restore a swarm only in the `fleet up` process in which it was backed up";
 
 pub(crate) struct MkeSwarm;
 
@@ -94,14 +98,14 @@ impl Procedure for MkeSwarm {
         backup: &VerifiedBackup,
     ) -> Result<Facts, Failure> {
         let facts = &hosts[step.host].facts;
-        match step.change {
-            Restore::Whole => {
+        match step.change.extent {
+            Extent::Whole => {
                 let facts = load_and_force(cx, step.host, facts, backup).await?;
                 mark(cx, step.host, &facts, &backup.labels(&cx.run)).await?;
                 Ok(facts)
             }
             // This swarm may have the data of MKE, and the marker would skip its backup.
-            Restore::Finish => Ok(facts.clone()),
+            Extent::Finish => Ok(facts.clone()),
         }
     }
 }
@@ -134,17 +138,13 @@ async fn load_and_force(
         }
         unpack(cx, id, facts, backup, "").await?;
     }
-    wait_until_loaded(cx, id).await?;
-    let mut addresses = Addresses::read(cx, id, facts, NODE_STATE).await?;
-    addresses.drop_foreign(cx, id, facts);
-    force_on(
-        cx,
-        id,
-        addresses,
-        &cx.run.swarm_address(id, facts),
-        &backup.pool_flags(),
-    )
-    .await
+    wait_until_loaded(cx, id).await.map_err(|failure| {
+        if cx.run.config.is_simulated() {
+            return failure.or_hint(SIMULATION_HINT);
+        }
+        failure
+    })?;
+    force(cx, id, facts, backup, NODE_STATE).await
 }
 
 /// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.

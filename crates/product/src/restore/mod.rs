@@ -3,6 +3,7 @@
 //! <https://docs.mirantis.com/mke/current/ops/disaster-recovery/restore-swarm.html>.
 
 pub(crate) mod back_up_current_mke;
+pub(crate) mod inspect_restore;
 pub(crate) mod mke_swarm;
 pub(crate) mod plain_swarm;
 pub(crate) mod remove_mke;

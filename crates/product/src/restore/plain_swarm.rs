@@ -18,9 +18,7 @@ use crate::backup::swarm::certificate_expiry;
 use crate::catalogue::{Catalogue, lineage};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::recovery::addresses::Addresses;
-use crate::recovery::force_new_swarm::force_on;
-use crate::restore::restore_swarm::{Procedure, Restore, expiry, manager_at, unpack};
+use crate::restore::restore_swarm::{Procedure, Restore, expiry, force, manager_at, unpack};
 use crate::run::retry::run_with_retry;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::lineage_label;
@@ -105,16 +103,7 @@ impl Procedure for PlainSwarm {
                 )?;
             }
             unpack(cx, id, &facts, backup, ASIDE).await?;
-            let mut addresses = Addresses::read(cx, id, &facts, ASIDE).await?;
-            addresses.drop_foreign(cx, id, &facts);
-            facts = force_on(
-                cx,
-                id,
-                addresses,
-                &cx.run.swarm_address(id, &facts),
-                &backup.pool_flags(),
-            )
-            .await?;
+            facts = force(cx, id, &facts, backup, ASIDE).await?;
         } else if !facts.swarm.is_being_restored {
             return Ok(facts);
         }

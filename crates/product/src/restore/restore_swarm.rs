@@ -11,13 +11,15 @@ use phase::{
 use rig::{Command, Effect};
 use serde::Serialize;
 
-use crate::archive::stored_backup::{Part, SWARM_EXPIRES};
+use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
+use crate::catalogue::advice::has_address;
 use crate::check_id::CheckId;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
-use crate::recovery::addresses;
-use crate::recovery::force_new_swarm::record_and_remove;
+use crate::recovery::addresses::{self, Addresses};
+use crate::recovery::force_new_swarm::{force_on, record_and_remove};
+use crate::restore::inspect_restore;
 use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
 use crate::run::situation::OldManagers;
@@ -57,7 +59,13 @@ impl RestoreSwarm {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) enum Restore {
+pub(crate) struct Restore {
+    pub(super) extent: Extent,
+    backup: String,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) enum Extent {
     Whole,
     /// An interrupted `restore` or `recover` has left the nodes of the other managers.
     Finish,
@@ -65,9 +73,9 @@ pub(crate) enum Restore {
 
 impl fmt::Display for Restore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Whole => "restore the swarm, with this host as its only manager",
-            Self::Finish => "finish the restore, and remove the old managers from the swarm",
+        f.write_str(match self.extent {
+            Extent::Whole => "restore the swarm, with this host as its only manager",
+            Extent::Finish => "finish the restore, and remove the old managers from the swarm",
         })
     }
 }
@@ -94,15 +102,53 @@ pub(super) fn manager_at<'h>(
     otherwise: &str,
 ) -> Result<(HostId, &'h Facts), Finding> {
     let run = &hosts.run;
-    let mut managers = hosts.facts().filter(|(id, _)| run.is_manager(*id));
-    let found = managers.find(|(id, facts)| run.advertise_address(*id, facts) == address);
+    let found = hosts
+        .facts()
+        .filter(|(id, facts)| run.is_manager(*id) && has_address(run, *id, facts, address))
+        .min_by_key(|(id, facts)| run.advertise_address(*id, facts) != address);
     found.ok_or_else(|| {
         CheckId::RestoreTarget.error(
             None,
             format!("the swarm was backed up on {address}, but no manager has this address"),
-            format!("give one of the new managers this address; or, {otherwise}"),
+            format!(
+                "give one of the new managers this address, or set it as `swarmAddress` if NAT \
+                 translates it; or, {otherwise}"
+            ),
         )
     })
+}
+
+/// Warns if the configuration selects another address for the target. It then probably selects
+/// another network for the hosts that join.
+pub(super) fn other_address(hosts: &Hosts, id: HostId, backup: &VerifiedBackup) -> Option<Finding> {
+    let address = backup.detail(Part::Swarm, SWARM_ADDRESS)?;
+    let selected = hosts.run.advertise_address(id, hosts.facts_of(id)?);
+    (selected != address).then(|| {
+        let message = format!(
+            "the swarm is restored with its address {address}, but the configuration selects \
+             {selected} for this host"
+        );
+        let hint = format!(
+            "set `swarmAddress: {address}` for this host, and give the others their addresses in \
+             that network"
+        );
+        CheckId::RestoreTarget.warning(id, message, hint)
+    })
+}
+
+/// Forces the unpacked swarm with its old address. `file` has the other addresses of the node.
+pub(super) async fn force(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+    backup: &VerifiedBackup,
+    file: &str,
+) -> Result<Facts, Failure> {
+    let address = backup.detail(Part::Swarm, SWARM_ADDRESS);
+    let address = address.ok_or_else(|| Failure::new("the backup records no swarm address"))?;
+    let mut addresses = Addresses::read(cx, id, facts, file).await?;
+    addresses.drop_foreign(cx, id, facts);
+    force_on(cx, id, addresses, address, &backup.pool_flags()).await
 }
 
 /// Returns the days since the node's certificate in the backup has expired, if it has.
@@ -130,11 +176,15 @@ impl Phase<ClusterDomain> for RestoreSwarm {
 
     fn plan(&self, hosts: &Hosts) -> Plan<Restore> {
         let loss = "the nodes of all other managers that the backup lists";
+        let change = |extent| Restore {
+            extent,
+            backup: self.backup.file_name().to_owned(),
+        };
         if let Some(leader) = unfinished(hosts, &self.backup) {
             let why = "an earlier run has forced the swarm";
             let old = hosts.cluster.old_managers().listed.iter();
             let old = Vec::from_iter(old.cloned().map(Resource::Node));
-            let step = Step::new(leader, Restore::Finish, why, Disruption::Live);
+            let step = Step::new(leader, change(Extent::Finish), why, Disruption::Live);
             return step.losing_all(LossKind::Manager, loss, old).into();
         }
         if !restores_swarm(hosts) {
@@ -142,7 +192,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         }
         let steps = self.target(hosts).map(|id| {
             let why = "it has the address of the manager that was backed up";
-            Step::new(id, Restore::Whole, why, Disruption::Live)
+            Step::new(id, change(Extent::Whole), why, Disruption::Live)
                 .doing([phase::Effect::RestoresSwarm])
                 .losing_all(LossKind::Cluster, loss, [Resource::FormerManagers])
         });
@@ -152,7 +202,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {
         let Facts { swarm, nodes, .. } = &mut hosts[step.host].facts;
         (swarm.is_being_restored, swarm.has_unloaded_state) = (false, false);
-        if matches!(step.change, Restore::Finish) {
+        if matches!(step.change.extent, Extent::Finish) {
             return nodes.retain(|_, node| !node.is_expelled());
         }
         swarm.state = SwarmState::Active;
@@ -200,6 +250,7 @@ pub(super) async fn unpack(
         .arg(facts.engine_data())
         .arg(own.join(" "))
         .arg(aside)
+        .args([inspect_restore::RECORD, &inspect_restore::record(backup)])
         .elevated();
     let input = Input::Reader(read(backup, Part::Swarm)?);
     let (title, failed) = ("unpack the swarm state", "cannot restore the swarm");

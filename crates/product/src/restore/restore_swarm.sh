@@ -4,6 +4,8 @@
 # $2 the addresses that this host can listen on, separated by spaces
 # $3 a new name for docker-state.json, which keeps the engine from loading the state; if empty, the
 #    engine is restarted to load it
+# $4 the name of the file that records which backup the state is from
+# $5 its content
 set -eu
 cd "$1"
 if [ -e swarm/docker-state.json ]; then
@@ -19,6 +21,7 @@ mkdir -m 700 "$staged"
 tar -xzf - -C "$staged"
 state=$staged/swarm/docker-state.json
 test -f "$state"
+printf '%s\n' "$5" >"$staged/swarm/$4"
 if [ -n "$3" ]; then
   mv "$state" "$staged/swarm/$3"
   rm -rf swarm

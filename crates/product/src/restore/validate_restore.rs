@@ -11,6 +11,7 @@ use crate::diagnosis::{self, Reader};
 use crate::engine;
 use crate::facts::Node;
 use crate::mke::hops;
+use crate::restore::inspect_restore::other_backup;
 use crate::restore::restore_mke::is_under_way;
 use crate::restore::restore_swarm::{self, RestoreSwarm};
 use crate::restore::validate_backup::{origin, release, repeated};
@@ -42,13 +43,16 @@ impl Check<ClusterDomain> for ValidateRestore {
             found.extend(working_mke(hosts, backup));
         }
         if restores_swarm(hosts) {
-            found.extend(procedure.target(hosts, backup).err());
+            found.extend(match procedure.target(hosts, backup) {
+                Ok(target) => restore_swarm::other_address(hosts, target, backup),
+                Err(finding) => Some(finding),
+            });
             found.extend(diagnosis::findings(Reader::RestoreSwarm, hosts));
         } else {
             found.extend(diagnosis::findings(Reader::Restore, hosts));
             found.extend(unused_swarm(hosts, backup));
         }
-        found.extend(procedure.finding(hosts, backup));
+        found.extend(other_backup(hosts, backup).or_else(|| procedure.finding(hosts, backup)));
         found.extend(silent_engines(hosts));
         found.extend(deferred_settings(hosts));
         found.extend(running_installer(hosts, &MKE).filter(|_| !is_under_way(hosts, backup)));

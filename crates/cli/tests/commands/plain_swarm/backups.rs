@@ -6,6 +6,7 @@ use fleet::fault::{Fault, Trigger};
 use insta::assert_snapshot;
 
 use super::{bare, installed, without_mke};
+use crate::engine::turns::intercept;
 use crate::recovery::recover::{ALL_READY, CREATE, HAS_ALL};
 use crate::recovery::restore::Backup;
 use crate::site::{EPOCH, Site, assert_has, settle};
@@ -48,6 +49,8 @@ async fn one_restore_on_bare_hosts_brings_the_swarm_back() {
     site.on("m3", &format!("{HAS_ALL} && {ALL_READY}")).await;
     site.assert_nodes("m1 m2 m3 w1").await;
     site.expect("plan", 0).await;
+    let runs = site.expect_after(first, "runs", 0).await;
+    assert_has(&runs.stdout, &format!("swarm restored from {name}"));
     let status = backup.expect(&site, "status", 0).await;
     assert!(!status.stdout.contains("backup-"), "{}", status.stdout);
 }
@@ -244,4 +247,104 @@ async fn an_interrupted_recovery_sets_the_address_pool_unless_a_manager_has_join
             !has_joined
         );
     }
+}
+
+/// Gives `m1` an address that launchpad would not choose.
+fn add_second_address(site: &Site) {
+    site.fleet.host(site.id("m1"), |host| {
+        let mut interfaces = host.interfaces.iter_mut();
+        let interface = interfaces.find(|it| it.name == "eth0").unwrap();
+        interface.addresses.push(([10, 77, 2, 1].into(), 32));
+    });
+}
+
+/// Returns a lost swarm whose manager had an address that the configuration does not mention.
+async fn lost_with_second_address() -> (Site, Backup) {
+    let mut site = bare("debian-13", &["m1"], &[]);
+    add_second_address(&site);
+    site.hosts.insert("m1", "swarmAddress: 10.77.2.1");
+    site.expect("apply", 0).await;
+    site.hosts.insert("m1", "");
+    lost(site).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_records_the_address_that_its_manager_has_in_the_swarm() {
+    let (_, backup) = lost_with_second_address().await;
+
+    let manifest = std::fs::read_to_string(backup.file.with_added_extension("json")).unwrap();
+
+    assert_has(&manifest, r#""address": "10.77.2.1""#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_needs_the_real_address_if_the_manifest_has_a_wrong_one() {
+    let (site, backup) = lost_with_second_address().await;
+    let path = backup.file.with_added_extension("json");
+    let manifest = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, manifest.replace("10.77.2.1", "10.77.1.1")).unwrap();
+
+    let refusal = "backed up on 10.77.2.1, but no manager has this address";
+    site.expect_refusal(&backup.restore("--yes"), refusal).await;
+    add_second_address(&site);
+    let ran = site.expect(&backup.restore("--yes"), 0).await;
+
+    assert_has(&ran.stderr, "`swarmAddress: 10.77.2.1`");
+    site.on("m1", HAS_ALL).await;
+}
+
+/// Returns a site on which the restore of the first backup has failed after forcing the swarm, and
+/// a later backup of the same swarm.
+async fn half_restored() -> (Site, Backup, Backup) {
+    let site = installed(&["m1"], &[]).await;
+    let first = Backup::of(&site, "backup --yes").await;
+    let (site, second) = lost(site).await;
+    intercept(&site, "m1", "rm", "*launchpad-restore.json", "exit 1").await;
+    site.expect(&first.restore("--yes"), 1).await;
+    site.on("m1", "rm /usr/local/bin/rm && docker node ls")
+        .await;
+    (site, first, second)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_restore_is_finished_only_with_its_own_backup() {
+    let (site, first, second) = half_restored().await;
+    let name = first.file.file_name().unwrap().to_str().unwrap();
+
+    site.expect_refusal(&second.restore("--yes"), name).await;
+
+    site.expect(&first.restore("--yes"), 0).await;
+    site.expect("plan", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_other_backup_can_be_restored_after_a_reset() {
+    let (site, _first, second) = half_restored().await;
+
+    site.expect("reset --force", 0).await;
+    let ran = site.expect(&second.restore("--yes"), 0).await;
+
+    assert!(!ran.stderr.contains("restore-target"), "{}", ran.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_that_an_earlier_release_has_begun_is_finished_with_a_warning() {
+    let (site, first, _) = half_restored().await;
+    site.on("m1", "rm -f /var/lib/docker/swarm/launchpad-backup")
+        .await;
+
+    let ran = site.expect(&first.restore("--yes"), 0).await;
+
+    assert_has(&ran.stderr, "has not recorded its backup");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_in_another_simulation_names_the_limit() {
+    let backup = Backup::of(&installed(&["m1"], &[]).await, "backup --yes").await;
+    let site = bare("debian-13", &["m1"], &[]);
+
+    let ran = site.expect(&backup.restore("--yes"), 1).await;
+
+    assert_has(&ran.stderr, "simulated hosts can restore a swarm only");
+    site.on("m1", "! docker node ls").await;
 }

@@ -10,6 +10,7 @@ use fleet::port::Firewall;
 use insta::assert_snapshot;
 
 use crate::backup::files::open_with_gpg;
+use crate::engine::turns::intercept;
 use crate::host::windows::mixed;
 use crate::recovery::recover::{ALL_READY, CREATE, HAS_ALL, WORKERS};
 use crate::site::{Site, assert_has, settle};
@@ -391,6 +392,26 @@ async fn swarm_flag_is_refused_after_a_restore_in_a_new_swarm() {
     fail_pings(&site, "m1", None).await;
     site.expect_refusal(&with_swarm, "never replaces an existing one")
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_swarm_restore_is_not_continued_with_another_backup() {
+    let site = Site::installed(&["m1"], &[]).await;
+    let first = Backup::of(&site, "backup --swarm --yes").await;
+    let second = Backup::of(&site, "backup --swarm --yes").await;
+    let name = first.file.file_name().unwrap().to_str().unwrap();
+    site.wipe("m1").await;
+    intercept(&site, "m1", "docker", "pull*", "exit 1").await;
+    site.expect(&first.restore("--swarm --yes"), 1).await;
+    site.on("m1", "rm /usr/local/bin/docker && docker node ls")
+        .await;
+
+    site.expect_refusal(&second.restore("--swarm --yes"), name)
+        .await;
+    let ran = site.expect(&first.restore("--swarm --yes"), 0).await;
+
+    let runs = site.expect_after(ran, "runs", 0).await;
+    assert_has(&runs.stdout, &format!("MKE 3.8.8 restored from {name}"));
 }
 
 #[tokio::test(start_paused = true)]
