@@ -390,13 +390,18 @@ fn product_lines(pattern: &str, except: &[&str]) -> Vec<String> {
     found
 }
 
-/// `Config::expect_mke` panics for `kind: swarm`.
-#[test]
-fn only_the_modules_for_mke_assume_that_it_is_configured() {
+/// Returns the folders of `product` that concern only MKE.
+fn mke_modules() -> Vec<String> {
     let page = std::fs::read_to_string(root().join("crates/product/src/lib.rs")).unwrap();
     let modules = page.lines().filter(|row| row.contains(" | MKE | "));
     let modules = modules.map(|row| format!("product/src/{}/", row.split('`').nth(1).unwrap()));
-    let modules = Vec::from_iter(modules);
+    modules.collect()
+}
+
+/// `Config::expect_mke` panics for `kind: swarm`.
+#[test]
+fn only_the_modules_for_mke_assume_that_it_is_configured() {
+    let modules = mke_modules();
     // These files concern only MKE, but belong to a subject that all clusters share.
     let files = [
         "cli/src/commands/check/settings.rs",
@@ -418,6 +423,56 @@ fn only_the_modules_for_mke_assume_that_it_is_configured() {
     let except = Vec::from_iter(modules.iter().map(String::as_str).chain(files));
 
     assert_eq!(product_lines(r"expect_mke\(", &except), [""; 0]);
+}
+
+/// The calls that panic without a channel.
+const NEEDS_CHANNEL: &str = r"\.expect_channel\(|\.engine_source\(|run\.installer\(";
+
+/// Returns a pattern for each use of an exported function that makes such a call.
+fn uses_that_need_a_channel() -> Vec<String> {
+    let call = regex::Regex::new(NEEDS_CHANNEL).unwrap();
+    let function = regex::Regex::new(r"(?ms)^pub\S* (?:async )?fn (\w+).*?^\}").unwrap();
+    let mut uses = Vec::new();
+    for (path, text) in files(&["rs"]) {
+        let module = path.file_stem().unwrap().display();
+        let exported = function.captures_iter(&text);
+        let callers = exported.filter(|found| !is_test(&path) && call.is_match(&found[0]));
+        uses.extend(callers.map(|found| format!(r"\b{module}::(\{{.*\b)?{}\b", &found[1])));
+    }
+    uses
+}
+
+/// `Config::expect_channel` panics for a plain swarm without a channel, and so do its callers.
+#[test]
+fn only_the_code_for_mcr_assumes_that_a_channel_is_configured() {
+    let modules = mke_modules();
+    // Each of these runs only with a channel, or looks for one before the call.
+    let places = [
+        "product/src/commands/route.rs",
+        "product/src/commands/windows_checks.rs",
+        "product/src/diagnosis/mod.rs",
+        "product/src/engine/checks.rs",
+        "product/src/engine/download_packages.rs",
+        "product/src/engine/install_mcr.rs",
+        "product/src/engine/install_mcr_license.rs",
+        "product/src/engine/offers.rs",
+        "product/src/engine/probe_sources.rs",
+        "product/src/engine/repeat_probes.rs",
+        "product/src/engine/restart.rs",
+        "product/src/engine/uninstall_mcr.rs",
+        "product/src/maintenance/prove_settings.rs",
+        "product/src/maintenance/roll.rs",
+        "product/src/maintenance/roll_aftermath.rs",
+        "product/src/maintenance/upgrade_mcr.rs",
+        "product/src/run/settings.rs",
+    ];
+    let except: Vec<&str> = modules.iter().map(String::as_str).chain(places).collect();
+    let uses = uses_that_need_a_channel();
+
+    let found = product_lines(&format!("{NEEDS_CHANNEL}|{}", uses.join("|")), &except);
+
+    assert!(uses.iter().any(|it| it.contains("installer")), "{uses:?}");
+    assert_eq!(found, [""; 0]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Checks that the cluster can support its Windows hosts.
 
-use config::Role;
+use config::{Role, Stack};
 use phase::{Check, Finding, HostId};
 
 use crate::check_id::CheckId;
@@ -29,6 +29,10 @@ impl Check<ClusterDomain> for ValidateWindowsHosts {
 }
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
+    // `validate-hosts` refuses Windows in a plain swarm, which may have no channel to check.
+    if !hosts.run.has(Stack::Mke) {
+        return Vec::new();
+    }
     let windows = hosts.facts().filter(|(_, facts)| facts.is_windows());
     let windows: Vec<(HostId, &Facts)> = windows.collect();
     let roles = windows.iter().filter_map(|(id, _)| role(hosts, *id));

@@ -37,6 +37,7 @@ mod recovery;
 mod regressions;
 mod repeats;
 mod roll;
+mod systems;
 mod trial;
 mod uutils;
 mod windows;

@@ -279,6 +279,8 @@ fn part(seen: &RawFacts, name: &str) -> Part {
             )
         }
         "dockerd" if seen.has_engine => good(Vec::new()),
+        // Windows runs no MSR, so its health is not unknown.
+        "replica-ping" => good(Vec::new()),
         "clock" => good(vec![format!("{:.9}", seen.now), "0".to_owned()]),
         "daemon-json" => match seen.settings_changed {
             Some(changed) => good(vec![format!("{changed:.9}")]),
