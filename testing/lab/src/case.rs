@@ -247,6 +247,16 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::recovery::single_node(test)),
     },
     Case {
+        name: "hard/swarm-address",
+        about: "a swarm on a second interface is restored with its real address and one backup",
+        // The test case starts with Debian 12 hosts, and replaces them.
+        hosts: &[],
+        flavour: Flavour::Debian13,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::address::run(test)),
+    },
+    Case {
         name: "hard/roll",
         about: "a command and a reboot of every host keep the majority, with one silent worker at most",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],

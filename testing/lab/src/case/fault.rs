@@ -680,6 +680,14 @@ END
         plant: |lab| Box::pin(on(lab, "m1", "rm /var/lib/docker/volumes/data/_data/file")),
     },
     Fault {
+        name: "restores-later-state",
+        case: "hard/swarm-address",
+        moment: "after-restore",
+        about: "a restore ends with the state of another backup",
+        sign: "the configs of the first backup",
+        plant: |lab| Box::pin(on(lab, "m1", "echo later | docker config create later -")),
+    },
+    Fault {
         name: "unmounted-node-returns",
         case: "hard/swarm-mounts",
         moment: "run-failed",

@@ -1,5 +1,6 @@
 //! `kind: swarm`: a minimal file turns bare Debian hosts into a working swarm. No fake takes part.
 
+pub(super) mod address;
 pub(super) mod adopt;
 pub(super) mod canary;
 pub(super) mod excuses;

@@ -10,7 +10,7 @@ use super::stack;
 use crate::case::interrupted::wait_for;
 use crate::case::{TestContext, converged};
 use crate::lab::launchpad::DEADLINE;
-use crate::lab::{Config, Flavour, Name};
+use crate::lab::{Config, Flavour, Host, Name};
 
 /// Creates a service on `m1` that answers with a secret, a config, and a file of its volume.
 const PLANT: &str = "set -e
@@ -56,7 +56,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     test.expect(&config(test), &["apply"], 0).await?;
     test.lab.host("m1")?.sh(&format!("{FILL}\n{PLANT}")).await?;
     check(test, "before-the-backup").await?;
-    let backup = back_up(test).await?;
+    let backup = back_up(test, &config(test)).await?;
 
     lose(test, &["m1", "m2", "m3"]).await?;
     test.lab.forget_host_keys()?;
@@ -71,7 +71,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let lost = lose(test, &["m2", "m3"]).await?;
     wait_for(test.lab.host("m1")?, "! docker node ls").await?;
     let recover = ["recover", "--lost", &lost, "--yes"];
-    kill(test, &with_lost, &recover, FORCING).await?;
+    kill(test, &with_lost, &recover, test.lab.host("m1")?, FORCING).await?;
     test.expect(&with_lost, &recover, 0).await?;
     add(test, &["m4", "m5"]).await?;
     test.expect(&config(test), &["apply"], 0).await?;
@@ -88,6 +88,7 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
         test,
         &config(test),
         &["backup", "--yes"],
+        test.lab.host("m1")?,
         "! systemctl is-active docker.socket",
     )
     .await?;
@@ -100,7 +101,7 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
     test.moment("after-backup").await?;
     check(test, "after-the-killed-backup").await?;
     test.lab.host("m1")?.sh(EXPIRE).await?;
-    let backup = back_up(test).await?;
+    let backup = back_up(test, &config(test)).await?;
     test.expect(&config(test), &["backup", "verify"], 0).await?;
 
     lose(test, &["m1"]).await?;
@@ -111,7 +112,14 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
     let has_expired = "openssl x509 -checkend 0 -in /var/lib/docker/swarm/certificates/swarm-node.crt | grep 'will expire'";
     let is_unpacked =
         format!("test -e /var/lib/docker/swarm/launchpad-restore.json && {has_expired}");
-    kill(test, &config(test), &restore, &is_unpacked).await?;
+    kill(
+        test,
+        &config(test),
+        &restore,
+        test.lab.host("m1")?,
+        &is_unpacked,
+    )
+    .await?;
     test.expect(&config(test), &restore, 0).await?;
     check(test, "after-the-restore").await?;
     test.expect(&config(test), &["plan"], 0).await?;
@@ -123,20 +131,22 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
 }
 
 /// Returns the path of a new backup.
-async fn back_up(test: &TestContext) -> Result<String> {
-    let printed = test.expect(&config(test), &["backup", "--yes"], 0).await?;
+pub(super) async fn back_up(test: &TestContext, config: &Config) -> Result<String> {
+    let printed = test.expect(config, &["backup", "--yes"], 0).await?;
     let path = printed.lines().find(|line| line.starts_with('/'));
     Ok(path.context("`backup` has printed no path")?.to_owned())
 }
 
-/// Starts a command, and kills it as soon as `seen` succeeds on `m1`.
-async fn kill(test: &TestContext, config: &Config, words: &[&str], seen: &str) -> Result<()> {
+/// Starts a command, and kills it as soon as `seen` succeeds on `host`.
+pub(super) async fn kill(
+    test: &TestContext,
+    config: &Config,
+    words: &[&str],
+    host: &Host,
+    seen: &str,
+) -> Result<()> {
     let script = format!("until {{ {seen}; }} >/dev/null 2>&1; do sleep 0.1; done");
-    let watch = test
-        .lab
-        .host("m1")?
-        .exec(["sh", "-c", &script])
-        .within(DEADLINE);
+    let watch = host.exec(["sh", "-c", &script]).within(DEADLINE);
     let mut running = test.start(config, words)?;
     running.until(async { watch.run().await.map(drop) }).await?;
     running.signal(Signal::KILL)?;
@@ -153,7 +163,7 @@ fn config(test: &TestContext) -> Config {
 }
 
 /// Destroys hosts, and returns their addresses as the value of `--lost`.
-async fn lose(test: &mut TestContext, names: &[&str]) -> Result<String> {
+pub(super) async fn lose(test: &mut TestContext, names: &[&str]) -> Result<String> {
     let mut addresses = Vec::new();
     for name in names {
         let host = test.lab.host(name)?.clone();
@@ -163,7 +173,7 @@ async fn lose(test: &mut TestContext, names: &[&str]) -> Result<String> {
     Ok(addresses.join(","))
 }
 
-async fn add(test: &mut TestContext, names: &[&str]) -> Result<()> {
+pub(super) async fn add(test: &mut TestContext, names: &[&str]) -> Result<()> {
     let names = names.iter().map(|name| name.parse());
     let names = names.collect::<Result<Vec<Name>>>()?;
     test.lab.add_hosts(&names, Flavour::Debian13).await
