@@ -1,6 +1,7 @@
 //! The vendor's software that a configuration asks for.
 
 use crate::text::node::{self, Node};
+use crate::text::shown::nearest;
 
 /// The `kind` of a cluster without MKE.
 pub(crate) const SWARM_KIND: &str = "swarm";
@@ -22,7 +23,11 @@ impl Stack {
     /// Reads the level from a document, before it is decoded.
     pub(crate) fn of(root: &Node) -> Self {
         let kind = node::value(root, "kind").and_then(Node::scalar);
-        if kind.is_none_or(|kind| kind.text != SWARM_KIND) {
+        // A typo is an error of its own, and must not cause more by demanding the keys of MKE.
+        if kind
+            .and_then(|kind| nearest(&kind.text, &[SWARM_KIND]))
+            .is_none()
+        {
             return Self::Mke;
         }
         match node::value(root, "spec.mcr.channel") {

@@ -138,6 +138,21 @@ fn suggests_an_api_version_only_if_the_digits_match() {
 }
 
 #[test]
+fn a_misspelt_swarm_kind_is_the_only_problem() {
+    for kind in ["Swarm", "SWARM", "swarn"] {
+        let text = format!(
+            "apiVersion: launchpad.mirantis.com/mke/v1.6
+kind: {kind}
+spec:
+  hosts: [{{role: manager, ssh: {{address: 10.0.0.1, user: ops}}}}]
+  mcr: {{packages: [docker-ce]}}"
+        );
+
+        assert_eq!(messages(&text), [format!("unknown kind `{kind}`")]);
+    }
+}
+
+#[test]
 fn rejects_unknown_kinds() {
     let with = |kind: &str| document("", "", "", "").replace("kind: mke", kind);
 
