@@ -22,7 +22,7 @@ const SSH_OPTIONS: &[&str] = &["ansible_ssh_common_args", "ansible_ssh_extra_arg
 
 /// Returns the machines that belong to the cluster.
 pub(super) fn machines(groups: &Groups) -> Result<Inventory, StarterError> {
-    let roles = role::of_groups(groups);
+    let roles = role::of_groups(groups)?;
     let known = groups.hosts().iter().map(|named| ResolvedHost {
         named,
         role: groups

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::groups::Groups;
+use super::inventory_error;
 use crate::model::host::Role;
 use crate::schema::suggest::{MANAGERS, WORKERS};
+use crate::writing::starter::StarterError;
 
 /// Prefixes of cluster-related group names, as in `kube_control_plane` or `mke-workers`.
 const CLUSTER_PREFIXES: &[&str] = &[
@@ -30,10 +32,44 @@ const PAIRS: &[(&str, &str)] = &[
 ];
 
 /// Maps each group whose name implies a role to that role.
-pub(super) fn of_groups(groups: &Groups) -> BTreeMap<&str, Role> {
+pub(super) fn of_groups(groups: &Groups) -> Result<BTreeMap<&str, Role>, StarterError> {
     let all: BTreeSet<String> = groups.names().map(normalize).collect();
-    let role = |name| Some((name, of_name(&normalize(name), &all)?));
-    groups.names().filter_map(role).collect()
+    let roles = |prefixes: &[&str]| -> BTreeMap<&str, Role> {
+        let role = |name| Some((name, of_name(&normalize(name), prefixes, &all)?));
+        groups.names().filter_map(role).collect()
+    };
+    let known = roles(CLUSTER_PREFIXES);
+    // Other software has such groups, too, for example `jenkins_master` and `jenkins_agents`.
+    if known.values().any(|role| *role == Role::Manager) {
+        return Ok(known);
+    }
+    match shared_prefixes(&all)[..] {
+        [] => Ok(known),
+        [prefix] => Ok(roles(&[prefix])),
+        [first, second, ..] => Err(inventory_error(
+            None,
+            format!(
+                "both `{first}` and `{second}` have groups of managers and workers: name those \
+                 of this cluster `managers` and `workers`"
+            ),
+        )),
+    }
+}
+
+/// Returns the prefixes that have both a group of managers and a group of workers.
+fn shared_prefixes(all: &BTreeSet<String>) -> Vec<&str> {
+    let mut found: BTreeMap<Role, BTreeSet<&str>> = BTreeMap::new();
+    for name in all {
+        for (at, _) in name.match_indices('_') {
+            let prefix = &name[..=at];
+            if let Some(role) = of_name(name, &[prefix], all) {
+                found.entry(role).or_default().insert(prefix);
+            }
+        }
+    }
+    let mut take = |role| found.remove(&role).unwrap_or_default();
+    let shared = &take(Role::Manager) & &take(Role::Worker);
+    shared.into_iter().collect()
 }
 
 /// Returns the role with the higher precedence: MSR, then manager, then worker.
@@ -46,10 +82,8 @@ pub(super) fn stronger(one: Option<Role>, other: Option<Role>) -> Option<Role> {
     one.into_iter().chain(other).min_by_key(rank)
 }
 
-fn of_name(name: &str, all: &BTreeSet<String>) -> Option<Role> {
-    let inner = CLUSTER_PREFIXES
-        .iter()
-        .find_map(|start| name.strip_prefix(start));
+fn of_name(name: &str, prefixes: &[&str], all: &BTreeSet<String>) -> Option<Role> {
+    let inner = prefixes.iter().find_map(|start| name.strip_prefix(start));
     let rest = inner.unwrap_or(name);
     if MSR.contains(&name) {
         return Some(Role::Msr);

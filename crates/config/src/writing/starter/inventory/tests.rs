@@ -199,6 +199,10 @@ fn derives_roles_from_group_names() {
         ("mke-managers", "mke-workers"),
         ("Controllers", "Workers"),
         ("control-plane", "k8s_nodes"),
+        ("docker_managers", "docker_workers"),
+        ("prod-eu-manager", "prod-eu-workers"),
+        ("pi_control_plane", "pi_agents"),
+        ("pi_masters", "pi_nodes"),
     ] {
         let text =
             format!("[{workers}]\nw\n[{managers}]\nm\n[msrs]\nr\n[db_master]\nd\n[servers]\nd\n");
@@ -215,6 +219,22 @@ fn derives_roles_from_group_names() {
         role::stronger(Some(Role::Worker), Some(Role::Manager)),
         Some(Role::Manager)
     );
+}
+
+#[test]
+fn an_unknown_prefix_counts_only_if_no_other_groups_compete() {
+    let jenkins = "[jenkins_master]\nj\n[jenkins_agents]\na\n";
+    let docker = "[docker_managers]\nm\n[docker_workers]\nw\n";
+    let known = docker.replace("docker", "swarm");
+
+    let ambiguous = parse_inventory(&format!("{jenkins}{docker}")).err();
+
+    assert_eq!(
+        machines(&format!("{jenkins}{known}")),
+        ["m manager", "w worker"]
+    );
+    let error = format!("{:?}", ambiguous.unwrap());
+    assert!(error.contains("`docker_` and `jenkins_`"), "{error}");
 }
 
 #[test]
