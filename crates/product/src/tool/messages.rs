@@ -28,7 +28,16 @@ pub(crate) const NO_SUCH_CONTAINER: &str = "No such container";
 pub(crate) const CONTAINER_NOT_STARTED: &str = "starting container failed";
 
 /// Parts of the errors of a task whose registry or log collector does not answer.
-pub(crate) const LACKS_SERVER: [&str; 2] = ["No such image", "failed to initialize logging driver"];
+pub(crate) const LACKS_SERVER: &[&str] = &[
+    "No such image",
+    // Since 29.7, the engine reports the error of the pull: with the containerd image store,
+    "failed to resolve reference",
+    // and with the classic one. A proxy answers in place of a registry that is down.
+    "Get \"http",
+    "Head \"http",
+    "received unexpected HTTP status",
+    "failed to initialize logging driver",
+];
 
 /// The start of the error of a task for which no node has room.
 pub(crate) const NO_SUITABLE_NODE: &str = "no suitable node";

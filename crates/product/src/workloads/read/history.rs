@@ -218,6 +218,26 @@ mod tests {
         for (state, error, is_rejected) in [
             ("Rejected", "No such image: registry:5000/app:1", false),
             (
+                "Rejected",
+                r#"failed to resolve reference "r:5000/app:1": failed to do request"#,
+                false,
+            ),
+            (
+                "Rejected",
+                r#"Get "http://r:5000/v2/": dial tcp 10.0.0.2:5000: connect: connection refused"#,
+                false,
+            ),
+            (
+                "Rejected",
+                "received unexpected HTTP status: 502 Bad Gateway",
+                false,
+            ),
+            (
+                "Rejected",
+                "bind source path does not exist: /srv/api/v2/data",
+                true,
+            ),
+            (
                 "Failed",
                 "starting container failed: failed to initialize logging driver: refused",
                 false,
