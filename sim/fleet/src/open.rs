@@ -3,7 +3,8 @@
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use crate::files::{Content, Credentials, Device, Errno, Follow, Kind, Live, Mount};
+use crate::engine::mount_info;
+use crate::files::{Content, Credentials, Device, Errno, Follow, Kind, Live};
 use crate::handle::Fleet;
 use crate::host::Host;
 use crate::ids::HostId;
@@ -56,6 +57,9 @@ impl Opener<'_> {
         let now = self.fleet.elapsed();
         let wall = self.fleet.time_of(self.host);
         self.fleet.host(self.host, |host| {
+            if let Some(table) = mount_info::of_process(host.engine.containers.values(), path) {
+                return Ok(Opened::Stream(Reader::content(Content::from(table))));
+            }
             let node = host.files.node(path, Follow::Yes, self.who)?;
             if !node.allows(self.who, 4) {
                 return Err(Errno::Access);
@@ -210,24 +214,6 @@ fn descriptor_of(path: &str) -> Option<u32> {
     }
 }
 
-/// Formats `mountinfo` as in `proc(5)`. The first mount is the parent of all others.
-fn mount_info(host: &Host) -> String {
-    let line = |(at, mount): (usize, &Mount)| {
-        let parent = if at == 0 { 1 } else { 25 };
-        format!(
-            "{} {parent} 0:{} / {} {} shared:{} - {} {} rw\n",
-            25 + at,
-            22 + at,
-            mount.point,
-            mount.options,
-            1 + at,
-            mount.kind,
-            mount.device
-        )
-    };
-    host.files.mounts().iter().enumerate().map(line).collect()
-}
-
 /// Generates the current content of a `/proc` file. Other content is returned unchanged.
 fn shown(host: &Host, content: &Content, now: Duration) -> Content {
     match content {
@@ -247,7 +233,7 @@ fn shown(host: &Host, content: &Content, now: Duration) -> Content {
             });
             Content::from(lines.collect::<String>())
         }
-        Content::Live(Live::MountInfo) => Content::from(mount_info(host)),
+        Content::Live(Live::MountInfo) => Content::from(mount_info::of_host(&host.files)),
         Content::Live(Live::MemInfo) => {
             let total = host.hardware.memory_kib;
             Content::from(format!(

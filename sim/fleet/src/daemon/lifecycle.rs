@@ -15,7 +15,7 @@ use crate::engine::container::{Container, MountKind, Restart, Spec, State, Statu
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::queue::Event;
 use crate::engine::swarm::node::Availability;
-use crate::engine::{Volume, build, names};
+use crate::engine::{Volume, build, mount_info, names};
 use crate::ids::HostId;
 use crate::process::Signal;
 use crate::world::World;
@@ -163,8 +163,11 @@ pub fn start(
             refusal.message.clone_into(&mut container.state.error);
         });
     })?;
+    let spec = &find(world, host, &id)?.spec;
+    let mounts = mount_info::of_new_container(&world.hosts[host.0].files, spec);
     change(world, host, &id, |container| {
         let state = &mut container.state;
+        state.mount_info = mounts;
         state.status = Status::Running;
         state.started = Some(now);
         state.was_stopped = false;

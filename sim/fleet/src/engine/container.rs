@@ -186,6 +186,8 @@ pub struct State {
     pub(crate) run: u32,
     /// The results of its health check, once it has started.
     pub(crate) health: Option<Health>,
+    /// The `mountinfo` of its process.
+    pub(crate) mount_info: String,
 }
 
 /// The lifecycle status of a container.

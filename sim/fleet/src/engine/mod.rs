@@ -9,6 +9,7 @@
 //! | [`image`] | images and their names |
 //! | `json` | Go's JSON error messages |
 //! | [`mke`] | the processes of MKE, and the Kubernetes of each cluster |
+//! | `mount_info` | the file systems that containers see |
 //! | [`names`] | ids, names, times and sizes as docker shows them |
 //! | [`network`] | networks |
 //! | [`process`] | container processes that are waiting to be spawned |
@@ -27,6 +28,7 @@ pub mod health;
 pub mod image;
 pub(crate) mod json;
 pub mod mke;
+pub(crate) mod mount_info;
 pub mod names;
 pub mod network;
 pub mod process;

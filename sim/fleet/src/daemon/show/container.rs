@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::daemon::{container, volume};
 use crate::engine::container::{Container, Mount, MountKind, Status};
+use crate::engine::mount_info::pid;
 use crate::engine::names;
 use crate::engine::settings::Settings;
 use crate::engine::value::{Value, map};
@@ -51,11 +52,6 @@ pub fn inspect(world: &World, host: HostId, container: &Container) -> Value {
         "Config": config(world, host, container),
         "NetworkSettings": network_settings(world, host, container),
     }
-}
-
-/// Returns the host PID of a container's main process.
-pub fn pid(container: &Container) -> u32 {
-    1000 + container.state.run
 }
 
 fn state(container: &Container, when: &impl Fn(Option<Duration>) -> String) -> Value {
