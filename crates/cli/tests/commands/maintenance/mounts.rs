@@ -9,10 +9,11 @@ const MOUNT: &str = "mkdir -p /mnt/shared/uploads && mount -t tmpfs storage:/sha
 const BIND: &str = "--mount type=bind,src=/mnt/shared/uploads,dst=/data";
 const MISSING: &str = "`/mnt/shared` is not mounted";
 
-/// Simulated hosts keep their mounts across a reboot, so a unit removes this one.
+/// Simulated hosts keep their mounts across a reboot, so a unit removes this one. Their units start
+/// in alphabetical order.
 const LOSE_AT_BOOT: &str = r"printf '%s\n' '[Service]' Type=oneshot 'ExecStart=/usr/bin/umount /mnt/shared' \
-    '[Install]' WantedBy=multi-user.target >/etc/systemd/system/lose.service
-    systemctl daemon-reload && systemctl enable lose";
+    '[Install]' WantedBy=multi-user.target >/etc/systemd/system/clear.service
+    systemctl daemon-reload && systemctl enable clear";
 
 /// Returns a cluster whose hosts all lose `/mnt/shared` when they reboot.
 async fn site() -> Site {
@@ -99,13 +100,14 @@ async fn a_container_on_an_undrained_host_needs_the_file_system_behind_its_link(
     let site = site().await;
     site.on(
         "m1",
-        "ln -s /mnt/shared /files && docker run -d --restart always -v /files:/data nginx",
+        "ln -s /mnt/shared /files && docker run -d --name files --restart always -v /files:/data nginx",
     )
     .await;
 
     let first = site.expect(&format!("{ROLL} m1"), 1).await;
     let second = site.expect("apply", 1).await;
     site.on("m1", MOUNT).await;
+    site.on("m1", "docker restart files").await;
     site.expect("apply", 0).await;
 
     assert_has(&first.stderr, MISSING);
@@ -133,5 +135,46 @@ async fn late_and_unused_file_systems_do_not_stop_a_run() {
     let ran = site.expect(&format!("{ROLL} m1,worker"), 0).await;
 
     assert_has(&ran.stderr, "only after the engine had started");
+    assert_no_record(&site).await;
+}
+
+/// Returns a cluster in which `m1` has a container with the file system, and mounts that at boot
+/// in a unit with this name.
+async fn mounted_at_boot(name: &str) -> Site {
+    let site = site().await;
+    let unit = format!(
+        "printf '%s\\n' '[Service]' Type=oneshot \
+         'ExecStart=/usr/bin/mount -t tmpfs storage:/shared /mnt/shared' \
+         '[Install]' WantedBy=multi-user.target >/etc/systemd/system/{name}.service
+         systemctl daemon-reload && systemctl enable {name}
+         docker run -d --name files --restart always -v /mnt/shared:/data nginx"
+    );
+    site.on("m1", &unit).await;
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_system_that_mounts_just_after_its_container_stops_the_run() {
+    let site = mounted_at_boot("shared").await;
+    let late = "the container `files` has started without `/mnt/shared`";
+
+    let first = site.expect(&format!("{ROLL} m1"), 1).await;
+    let second = site.expect("apply", 1).await;
+    site.on("m1", "docker restart files").await;
+    site.expect("apply", 0).await;
+
+    assert_has(&first.stderr, late);
+    assert!(!first.stderr.contains(MISSING), "{}", first.stderr);
+    assert_has(&second.stderr, late);
+    assert_no_record(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_system_that_mounts_before_the_engine_needs_no_warning() {
+    let site = mounted_at_boot("data").await;
+
+    let ran = site.expect(&format!("{ROLL} m1"), 0).await;
+
+    assert!(!ran.stderr.contains("file systems"), "{}", ran.stderr);
     assert_no_record(&site).await;
 }

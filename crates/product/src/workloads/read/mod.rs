@@ -2,6 +2,7 @@
 
 pub(crate) mod containers;
 mod history;
+pub(crate) mod late_mounts;
 pub(crate) mod mounts;
 pub(crate) mod observer;
 pub(crate) mod pods;

@@ -5,20 +5,23 @@ use std::time::Duration;
 
 use phase::{Context, Failure, HostId};
 use rig::{Command, Effect};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::containers;
 use crate::run::ClusterDomain;
 use crate::run::failure::explain;
-use crate::workloads::service_spec::bind_sources;
 
 const READ_MOUNTS: &str = include_str!("read_mounts.sh");
 
-/// Prints the ids of the running containers on one line, and then the mounts of each. A container can
-/// disappear in between, so the parser judges the errors.
+/// Prints the ids of the running containers on one line, and then each in the format `$1`. A
+/// container can disappear in between, so the parser judges the errors.
 const READ_BINDS: &str = r#"ids=$(docker ps -q) || exit
 echo ids $ids
-[ -z "$ids" ] || docker inspect --type container --format '{{json .Mounts}}' $ids 2>&1 || :"#;
+[ -z "$ids" ] || docker inspect --type container --format "$1" $ids 2>&1 || :"#;
+
+const CONTAINER_FORMAT: &str =
+    r#"{"name":{{json .Name}},"pid":{{.State.Pid}},"mounts":{{json .Mounts}}}"#;
 
 /// The mounts in these directories belong to the kernel, or to one boot, pod or package revision.
 const TRANSIENT: &[&str] = &[
@@ -33,11 +36,31 @@ const TRANSIENT: &[&str] = &[
 
 pub(crate) type Paths = BTreeSet<String>;
 
+/// A running container.
+#[derive(Deserialize)]
+pub(super) struct Running {
+    pub(super) name: String,
+    /// 0 while it restarts.
+    pub(super) pid: u32,
+    mounts: Option<Vec<Value>>,
+}
+
+impl Running {
+    /// Returns the source and the destination of each bind mount that may hold data.
+    pub(super) fn binds(&self) -> impl Iterator<Item = (&str, &str)> {
+        let mounts = self.mounts.iter().flatten();
+        mounts
+            .filter(|mount| mount["Type"] == "bind")
+            .filter_map(|mount| mount["Source"].as_str().zip(mount["Destination"].as_str()))
+            .filter(|(source, _)| may_hold_data(source))
+    }
+}
+
 /// The file systems of a host, and some of its paths.
 #[derive(Default)]
 pub(crate) struct MountTable {
-    /// The paths of the query, with symbolic links resolved.
-    paths: Paths,
+    /// The paths of the query, in its order, with symbolic links resolved.
+    pub(super) paths: Vec<String>,
     fstab: Paths,
     /// The mount points, without automounts that have not succeeded.
     pub(crate) mounted: Paths,
@@ -64,38 +87,36 @@ impl MountTable {
             .ok_or_else(|| Failure::new("`/proc/mounts` lists no root file system"))
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let mut table = Self::default();
         for (tag, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
             match (tag, Vec::from_iter(rest.split(' ')).as_slice()) {
-                ("path", _) => table.paths.insert(rest.to_owned()),
+                ("path", _) => table.paths.push(rest.to_owned()),
                 ("fstab", [source, point]) if !source.starts_with('#') => {
-                    table.fstab.insert(unescape(point.trim_end_matches('/')))
+                    table.fstab.insert(unescape(point.trim_end_matches('/')));
                 }
                 ("mount", [_, point, kind, ..]) if *kind != "autofs" => {
-                    table.mounted.insert(unescape(point))
+                    table.mounted.insert(unescape(point));
                 }
-                _ => continue,
-            };
+                _ => {}
+            }
         }
         table.mounted.contains("/").then_some(table)
     }
 
     /// Returns the mount points of the file systems that the paths give access to.
     pub(crate) fn used(&self) -> Paths {
-        let mut used = Paths::new();
-        for path in self.paths.iter().filter(|path| may_hold_data(path)) {
-            used.extend(
-                self.mounted
-                    .iter()
-                    .rfind(|point| is_within(path, point))
-                    .cloned(),
-            );
-            // A bind mount includes the mounts below it, but only configured ones are meant to return.
-            let configured = self.mounted.intersection(&self.fstab);
-            used.extend(configured.filter(|point| is_within(point, path)).cloned());
-        }
-        used
+        let paths = self.paths.iter().filter(|path| may_hold_data(path));
+        paths.flat_map(|path| self.behind(path)).cloned().collect()
+    }
+
+    /// Returns the mount points of the file systems that one resolved path gives access to.
+    pub(super) fn behind(&self, path: &str) -> impl Iterator<Item = &String> {
+        let around = self.mounted.iter().rfind(|point| is_within(path, point));
+        // A bind mount includes the mounts below it, but only configured ones are meant to return.
+        let configured = self.mounted.intersection(&self.fstab);
+        let below = configured.filter(move |point| is_within(point, path));
+        around.into_iter().chain(below)
     }
 }
 
@@ -104,29 +125,41 @@ pub(crate) async fn bound_paths(
     cx: &Context<ClusterDomain>,
     host: HostId,
 ) -> Result<Paths, Failure> {
-    let command = Command::script(READ_BINDS, Effect::Read);
+    Ok(sources(&running(cx, host).await?))
+}
+
+pub(super) fn sources(containers: &[Running]) -> Paths {
+    let binds = containers.iter().flat_map(Running::binds);
+    binds.map(|(source, _)| source.to_owned()).collect()
+}
+
+pub(super) async fn running(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<Vec<Running>, Failure> {
+    let command = Command::script(READ_BINDS, Effect::Read).arg(CONTAINER_FORMAT);
     let text = containers::docker(cx, host, "read the mounts of the containers", command).await?;
     parse_binds(&text).ok_or_else(|| Failure::new("the engine has not described every container"))
 }
 
-fn parse_binds(text: &str) -> Option<Paths> {
+fn parse_binds(text: &str) -> Option<Vec<Running>> {
     let mut lines = text.lines();
     let expected = lines
         .next()?
         .strip_prefix("ids")?
         .split_whitespace()
         .count();
-    let mut paths = Paths::new();
+    let mut found = Vec::new();
     let mut answers = 0;
     for line in lines {
-        if let Ok(mounts) = serde_json::from_str::<Option<Vec<Value>>>(line) {
-            paths.extend(bind_sources(&mounts.unwrap_or_default()).map(str::to_owned));
+        if let Ok(container) = serde_json::from_str(line) {
+            found.push(container);
             answers += 1;
         } else if line.to_lowercase().contains("no such container") {
             answers += 1;
         }
     }
-    (answers == expected).then_some(paths)
+    (answers == expected).then_some(found)
 }
 
 /// Returns whether a bind source can be on a file system that should outlast a reboot. Monitoring agents
@@ -146,7 +179,7 @@ fn is_within(path: &str, directory: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-fn unescape(point: &str) -> String {
+pub(super) fn unescape(point: &str) -> String {
     point
         .replace(r"\040", " ")
         .replace(r"\011", "\t")
@@ -191,7 +224,9 @@ mount tmpfs /k/pods/1/volumes/kubernetes.io~secret/a tmpfs rw 0 0";
     fn an_incomplete_answer_is_unknown() {
         assert!(MountTable::parse("").is_none());
         assert!(parse_binds("").is_none());
-        assert!(parse_binds("ids a b\n[]\nCannot connect to the Docker daemon").is_none());
-        assert!(parse_binds("ids a b\n[]\nError: No such container: b").is_some());
+        let first = r#"{"name":"/a","pid":7,"mounts":null}"#;
+        let with = |error| parse_binds(&format!("ids a b\n{first}\n{error}"));
+        assert!(with("Cannot connect to the Docker daemon").is_none());
+        assert!(with("Error: No such container: b").is_some());
     }
 }

@@ -18,6 +18,7 @@ use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 use crate::workloads::ids::NodeId;
+use crate::workloads::read::late_mounts;
 use crate::workloads::read::mounts::{self, MountTable, Paths};
 use crate::workloads::read::observer::lock;
 use crate::workloads::text::list;
@@ -222,13 +223,17 @@ async fn wait(cx: &Context<ClusterDomain>, host: HostId, points: &Paths) -> Resu
             Ok(table) => points - &table.mounted,
             Err(failure) => return Ok(Polled::failed(failure)),
         };
-        if missing.is_empty() {
+        let status = if missing.is_empty() {
+            started_without(cx, host, points).await
+        } else {
+            let verb = if missing.len() == 1 { "is" } else { "are" };
+            let missing = list(missing.iter().map(|point| format!("`{point}`")), ", ");
+            Some(format!("{missing} {verb} not mounted"))
+        };
+        let Some(status) = status else {
             return Ok(Polled::Done(()));
-        }
+        };
         was_late.store(true, Relaxed);
-        let verb = if missing.len() == 1 { "is" } else { "are" };
-        let missing = list(missing.iter().map(|point| format!("`{point}`")), ", ");
-        let status = format!("{missing} {verb} not mounted");
         if cx.stop.is_stopping() {
             return Err(Failure::new(format!(
                 "the run is stopping, and {status} on {name}"
@@ -270,6 +275,22 @@ async fn wait(cx: &Context<ClusterDomain>, host: HostId, points: &Paths) -> Resu
         );
     }
     Ok(())
+}
+
+/// Names the containers that use the local directory in place of a file system that is back.
+async fn started_without(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+    points: &Paths,
+) -> Option<String> {
+    let late = late_mounts::read(cx, host, points).await;
+    // The engine may be down, and the next reboot its repair.
+    let unknown = |failure: &Failure| warn_unknown(cx, Some(host), "file systems", failure);
+    let late = late.inspect_err(unknown).ok()?;
+    let texts = late
+        .iter()
+        .map(|(name, point)| format!("the container `{name}` has started without `{point}`"));
+    (!late.is_empty()).then(|| list(texts, "; "))
 }
 
 fn hostname<'a>(hosts: &'a Hosts, node: &'a str) -> &'a str {
