@@ -167,7 +167,7 @@ checks! {
     MissingMount "missing-mount" Skippable Run "a file system that workloads bind-mount has not returned after a reboot"
     WillNotReturn "will-not-return" Required Run "the run stops replicas that will not be replaced"
     MayNotReturn "may-not-return" Required Run "the restart policy of a service may keep its tasks from being replaced"
-    PausedUpdate "paused-update" Required Run "tasks would be replaced with the specification of a failed update"
+    PausedUpdate "paused-update" Required Run "the update of a service has failed and is paused, so new tasks get the failing specification"
     LocalVolume "local-volume" Skippable Run "a task would move away from its local volume; an error with `spec.cluster.protect`"
     EmptyDir "empty-dir" Required Run "an eviction deletes the data of an `emptyDir` volume"
     DisruptionBudget "disruption-budget" Required Run "a disruption budget allows no eviction of a pod"

@@ -34,7 +34,7 @@ use crate::maintenance::{hooks, roll, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
 use crate::run::Hosts;
 use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles, unlisted_nodes};
-use crate::{drain, engine, msr};
+use crate::{drain, engine, host, msr};
 
 /// The columns of the table.
 #[derive(Debug, Clone, Copy)]
@@ -126,6 +126,7 @@ checks! {
     Swarm hosts::silent:                          Yes        __     __          __       __       __       __;
     Swarm foreign_engines::all:                   Yes        __     __          __       __       __       __;
     Swarm hosts::findings:                        Yes        __     __          __       __       __       __;
+    Swarm host::conflicts::clocks:                Warn       __     __          __       __       __       __;
     Swarm members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
         unless members::split_managers;
     Swarm members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;

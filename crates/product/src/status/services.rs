@@ -1,4 +1,4 @@
-//! Warns of services that lack replicas or are in doubt, and of unfinished downtimes.
+//! Warns of services that lack replicas, are paused or are in doubt, and of unfinished downtimes.
 //! They do not make the cluster itself unhealthy.
 
 use config::Suggest;
@@ -6,7 +6,7 @@ use config::Suggest;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::workloads::shortages::Unfinished;
+use crate::workloads::shortages::{Lacking, Unfinished};
 use crate::workloads::text::list;
 use crate::workloads::wait::mounts::LABEL_MOUNTS;
 
@@ -53,12 +53,35 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
         let hint = unproven.hint.as_deref().unwrap_or_default();
         problems.push(CheckId::WorkloadUnproven.warning(None, &unproven.message, hint));
     }
-    if !found.lacking.is_empty() {
-        let message = format!(
-            "services lack replicas: {}",
-            list(found.lacking.iter(), ", ")
-        );
+    missing_replicas(&found.lacking, problems);
+    paused_updates(&found.lacking, problems);
+}
+
+fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
+    let services = services.iter().filter(|service| service.lacks_replicas());
+    let mut services: Vec<_> = services.collect();
+    if !services.is_empty() {
+        // The list is truncated, so the services without any replica come first.
+        services.sort_by_key(|service| service.running > 0);
+        let counts = services
+            .iter()
+            .map(|service| format!("{} ({}/{})", service.name, service.running, service.wanted));
+        let message = format!("services lack replicas: {}", list(counts, ", "));
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+    }
+}
+
+fn paused_updates(services: &[Lacking], problems: &mut Problems<'_>) {
+    let paused = services.iter().filter(|service| service.is_paused);
+    let names: Vec<_> = paused.map(|service| &service.name).collect();
+    if !names.is_empty() {
+        let message = format!(
+            "the swarm has paused the update of services after failures: {}",
+            list(names.iter(), ", ")
+        );
+        let hint = "see `docker service ps --no-trunc NAME` on a manager; then deploy a corrected \
+                    service, or run `docker service rollback NAME`";
+        problems.push(CheckId::PausedUpdate.warning(None, message, hint));
     }
 }
 

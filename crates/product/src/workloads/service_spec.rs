@@ -143,6 +143,11 @@ impl ServiceSpec {
         self.update_status["State"] == "paused"
     }
 
+    /// Returns whether an update or its rollback has stopped after failures, and needs an operator.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.has_paused_update() || self.update_status["State"] == "rollback_paused"
+    }
+
     /// Returns the maximum number of tasks on one node.
     pub(crate) fn per_node(&self) -> usize {
         let mut ports = self.spec.endpoint_spec["Ports"]

@@ -6,7 +6,7 @@ use phase::Failure;
 use rig::Host;
 use tokio::time::Instant;
 
-use crate::facts::{Availability, LABEL_DOWNTIME};
+use crate::facts::{Availability, LABEL_DOWNTIME, Node, NodeState};
 use crate::run::{Hosts, Run};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
@@ -16,15 +16,29 @@ use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
-use crate::workloads::service_spec::Nodes;
+use crate::workloads::service_spec::{Nodes, ServiceSpec};
 use crate::workloads::wait::state::name_hosts;
 
 pub(crate) struct Shortages {
-    /// The services that run fewer tasks than they should, as `web (1/2)`.
-    pub(crate) lacking: Vec<String>,
+    pub(crate) lacking: Vec<Lacking>,
     pub(crate) unfinished: Vec<Unfinished>,
     /// Describes the other services that are in doubt.
     pub(crate) unproven: Option<Failure>,
+}
+
+/// A service that lacks tasks, or the rest of an update.
+pub(crate) struct Lacking {
+    pub(crate) name: String,
+    pub(crate) running: usize,
+    pub(crate) wanted: usize,
+    /// Whether its update or rollback is paused.
+    pub(crate) is_paused: bool,
+}
+
+impl Lacking {
+    pub(crate) fn lacks_replicas(&self) -> bool {
+        self.running < self.wanted
+    }
 }
 
 /// A node with an open record.
@@ -50,10 +64,8 @@ pub(crate) struct Listing {
 }
 
 pub(crate) async fn read(manager: &Host, nodes: &Nodes) -> Result<Listing, Failure> {
-    let detail = if nodes
-        .values()
-        .any(|node| node.labels.contains_key(LABEL_DOWNTIME))
-    {
+    let needs_tasks = |node: &Node| is_down(node) || node.labels.contains_key(LABEL_DOWNTIME);
+    let detail = if nodes.values().any(needs_tasks) {
         Detail::Specs
     } else {
         Detail::Incomplete
@@ -78,10 +90,17 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
     let open = ledger.select(|_, _, _| true);
     let mut lacking = Vec::new();
     for service in found.workloads.values() {
-        let running = found.running[&service.id];
+        let running = running(service, &found, nodes);
         let wanted = wanted(service, &ledger, nodes);
-        lacking
-            .extend((running < wanted).then(|| format!("{} ({running}/{wanted})", service.name)));
+        let is_paused = service.spec.as_deref().is_some_and(ServiceSpec::is_paused);
+        if running < wanted || is_paused {
+            lacking.push(Lacking {
+                name: service.name.clone(),
+                running,
+                wanted,
+                is_paused,
+            });
+        }
     }
     ledger.observe(&mut found.workloads, None, Instant::now());
     let evidence = OnlyServices {
@@ -105,6 +124,22 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
         lacking,
         unfinished,
         unproven: (!unproven.is_empty()).then(|| shortfall::untested(&unproven)),
+    }
+}
+
+fn is_down(node: &Node) -> bool {
+    node.state == NodeState::Down
+}
+
+/// Returns how many tasks of a service run. A node that is down cannot report the end of its tasks,
+/// so `docker service ls` keeps counting them, for up to a day.
+fn running(service: &Workload, found: &Services, nodes: &Nodes) -> usize {
+    match found.running_on.get(&service.id) {
+        Some(places) => {
+            let is_up = |id: &&String| !nodes.get(*id).is_some_and(is_down);
+            places.iter().filter(is_up).count()
+        }
+        None => found.running[&service.id],
     }
 }
 

@@ -3,3 +3,4 @@
 pub(crate) mod describe;
 mod diagnosis;
 mod health;
+mod services;

@@ -2,25 +2,26 @@
 #
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
-#    `incomplete` to add the tasks and specifications only of services that may lack tasks
+#    `incomplete` to add all specifications, but only the tasks of services that may lack some
 set -eu
 detail=$1
 services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
 services=$(printf '%s\n' "$services" | sed '/^service [^ ]* ucp-[^ ]* global .*ucp-agent.*:3[.]/d')
 [ -n "$services" ] || exit 0
 printf '%s\n' "$services"
+ids=$(printf '%s\n' "$services" | cut -d ' ' -f 2)
+# shellcheck disable=SC2086 # one word for each id
+[ "$detail" = tasks ] || docker service inspect --format 'rules {{json .}}' $ids
 if [ "$detail" = incomplete ]; then
   # The counts of a global service omit the tasks that are not replaced.
   ids=$(printf '%s\n' "$services" | awk '$5 != "job" { split($5, n, "/"); if ($4 == "global" || n[1] != n[2]) print $2 }')
   [ -n "$ids" ] || exit 0
 else
-  ids=$(printf '%s\n' "$services" | cut -d ' ' -f 2)
   nodes=$(docker node ls --format 'node {{.ID}} {{.Status}} {{.Availability}} {{.Hostname}}')
   printf '%s\n' "$nodes" | sed '/^node [^ ]* Ready Active /d'
 fi
 # shellcheck disable=SC2086 # one word for each id
 set -- $ids
-[ "$detail" = tasks ] || docker service inspect --format 'rules {{json .}}' "$@"
 # Ended tasks matter even if a service is complete: the swarm avoids a node on which they have failed.
 docker service ps --no-resolve --no-trunc \
   --format 'task {{.ID}} {{.Name}} {{.Node}} {{.DesiredState}} {{.CurrentState}} {{json .Error}}' "$@"

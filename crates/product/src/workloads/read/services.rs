@@ -32,7 +32,7 @@ pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
 pub(crate) enum Detail {
     Tasks,
     Specs,
-    /// Like `Specs`, only for the services that may lack replicas.
+    /// Like `Specs`, but with the tasks only of the services that may lack replicas.
     Incomplete,
 }
 
@@ -48,6 +48,8 @@ pub(crate) struct Services {
     pub(crate) unreported: Vec<String>,
     /// The number of running tasks of each service, by its id, as the swarm counts them.
     pub(crate) running: BTreeMap<String, usize>,
+    /// The node of each task that was last reported as running, by the id of its service.
+    pub(crate) running_on: BTreeMap<String, Vec<String>>,
     /// The services by their ids, until all lines are parsed.
     listed: BTreeMap<String, Workload>,
     /// The ended tasks in each slot, as far as the swarm keeps them.
@@ -153,7 +155,13 @@ impl Services {
 
     /// Parses a line, which has words and may end with a JSON value.
     fn add(&mut self, words: &str, json: &str) -> Option<()> {
-        match *Vec::from_iter(words.split(' ')) {
+        let words: Vec<&str> = words.split(' ').collect();
+        if let ["task", _, slot, node, _, "Running", ..] = *words {
+            let service = slot.get(..SHORT_ID)?.to_owned();
+            let nodes = self.running_on.entry(service).or_default();
+            nodes.push(node.to_owned());
+        }
+        match *words {
             ["service", id, name, _, "job", count, ..] => {
                 self.add_service(id, name, Kind::Job, count, json)?
             }
