@@ -116,14 +116,7 @@ impl RunOptions {
 
     /// Fails if `--skip-check` names a check on which it has no effect.
     pub(crate) fn validate(&self) -> Result<(), CliError> {
-        let Some(id) = self.skip_check.iter().find(|id| !self.can_skip(id)) else {
-            return Ok(());
-        };
-        let error = CliError::Usage(format!("the check `{id}` cannot be skipped"));
-        Err(error.hint(format!(
-            "`--skip-check` accepts it only to exempt its warnings from `--fail-on-warning`; {}",
-            skippable_checks()
-        )))
+        validate_skips(&self.skip_check, self.fail_on_warning)
     }
 
     /// Returns the arguments that select these options.
@@ -217,6 +210,19 @@ pub(crate) fn check_id(text: &str) -> Result<String, String> {
     let id = CheckId::parse(text.trim()).map(|id| id.to_string());
     id.or_else(|| Some(config::Code::parse(text).ok()?.to_string()))
         .ok_or_else(|| format!("no check has this id; {}", skippable_checks()))
+}
+
+/// Fails if `--skip-check` names a check on which it has no effect.
+pub(crate) fn validate_skips(ids: &[String], fail_on_warning: bool) -> Result<(), CliError> {
+    let has_no_effect = |id: &&String| !fail_on_warning && !CheckId::is_skippable_id(id);
+    let Some(id) = ids.iter().find(has_no_effect) else {
+        return Ok(());
+    };
+    let error = CliError::Usage(format!("the check `{id}` cannot be skipped"));
+    Err(error.hint(format!(
+        "`--skip-check` accepts it only to exempt its warnings from `--fail-on-warning`; {}",
+        skippable_checks()
+    )))
 }
 
 fn skippable_checks() -> String {

@@ -225,7 +225,7 @@ checks! {
     SshSetup "ssh-setup" Required Run "a local key or setting of SSH is ignored, or the limit of open files is too low"
     UnpinnedPlan "unpinned-plan" Required Run "a saved plan of an earlier version does not pin values and hooks"
     PlanChanged "plan-changed" Required Run "a step is not in the saved plan"
-    FailOnWarning "fail-on-warning" Required Run "the plan has a warning, and `--fail-on-warning` is set"
+    FailOnWarning "fail-on-warning" Required Run "the plan or the status has a warning, and `--fail-on-warning` is set"
     SafetyRule "safety-rule" Required Run "a step would break a [safety rule](safety.md#the-rules)"
     InternalError "internal-error" Required Run "a plan violates an internal rule of launchpad"
 }

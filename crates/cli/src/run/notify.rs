@@ -174,12 +174,15 @@ fn message(outcome: &Outcome) -> String {
         Some(_) => format!("after {}", Elapsed(outcome.duration_ms)),
         None => "before it started".to_owned(),
     };
-    let message = format!(
-        "launchpad {}{}: {} {when}",
-        outcome.command,
-        cluster.unwrap_or_default(),
-        word(outcome.result)
-    );
+    let message = match &outcome.verdict {
+        Some(verdict) => format!("launchpad {} on {verdict}", outcome.command),
+        None => format!(
+            "launchpad {}{}: {} {when}",
+            outcome.command,
+            cluster.unwrap_or_default(),
+            word(outcome.result)
+        ),
+    };
     // Before the run, the failure of an interrupt only repeats the result.
     let is_repeated = outcome.run_id.is_none() && outcome.result == Ending::Interrupted;
     match outcome.failures.first().filter(|_| !is_repeated) {

@@ -8,7 +8,7 @@ use product::run::ClusterDomain;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::error::CliError;
+use crate::error::{CliError, DONE, FAILED};
 use crate::options::{OutputFormat, PlanPrinting};
 use crate::output;
 use crate::run::finished::{Finished, exit_status};
@@ -38,6 +38,9 @@ pub(crate) struct Outcome {
     earlier_plans: Vec<Value>,
     /// Released, and always empty.
     earlier_runs: [(); 0],
+    /// The first line of `status`, which has no run.
+    #[serde(skip)]
+    pub(crate) verdict: Option<String>,
 }
 
 impl Outcome {
@@ -69,24 +72,39 @@ impl Outcome {
             plan: None,
             earlier_plans: Vec::new(),
             earlier_runs: [],
+            verdict: None,
         }
     }
 
     pub(crate) fn of_error(world: &World, command: &str, error: &CliError) -> Self {
+        Self {
+            result: match error {
+                CliError::Interrupted(_) => Ending::Interrupted,
+                _ => Ending::Failed,
+            },
+            status: error.status(),
+            ..Self::without_run(world, command, error.failures())
+        }
+    }
+
+    /// Returns the result of a command that has no run. It has succeeded if there are no failures.
+    pub(crate) fn without_run(world: &World, command: &str, failures: Vec<Failure>) -> Self {
+        let (result, status) = if failures.is_empty() {
+            (Ending::Done, DONE)
+        } else {
+            (Ending::Failed, FAILED)
+        };
         Self {
             command: command.to_owned(),
             cluster: world.invocation.cluster.clone(),
             run_id: None,
             operator: world.owner.clone(),
             started_at: None,
-            result: match error {
-                CliError::Interrupted(_) => Ending::Interrupted,
-                _ => Ending::Failed,
-            },
-            status: error.status(),
+            result,
+            status,
             duration_ms: 0,
             steps_done: 0,
-            failures: error.failures(),
+            failures,
             excluded: Vec::new(),
             drained: Vec::new(),
             skipped_checks: Vec::new(),
@@ -96,6 +114,7 @@ impl Outcome {
             plan: None,
             earlier_plans: Vec::new(),
             earlier_runs: [],
+            verdict: None,
         }
     }
 }

@@ -61,9 +61,10 @@ impl<'r> Problems<'r> {
         if finding.id == CheckId::HostLost.as_str() && name.is_some_and(|name| self.is_lost(name)) {
             return;
         }
-        let level = match finding.severity {
-            Severity::Error => Level::Error,
-            Severity::Warning => Level::Warning,
+        let level = if finding.severity == Severity::Error && !self.is_overridden(&finding) {
+            Level::Error
+        } else {
+            Level::Warning
         };
         let hint = finding.hint.unwrap_or_default();
         let is_equal = |one: &Problem| one.level == level && one.message == finding.message;
@@ -78,6 +79,14 @@ impl<'r> Problems<'r> {
             self.all.len() - 1
         });
         self.all[index].hosts.extend(name.map(str::to_owned));
+    }
+
+    /// Returns whether `--skip-check` turns a finding into a warning.
+    fn is_overridden(&self, finding: &Finding) -> bool {
+        // These replace all other problems, so as warnings they would make any cluster healthy.
+        let vetoes = [CheckId::Mke4, CheckId::ClusterKind];
+        CheckId::parse(finding.id)
+            .is_some_and(|id| id.is_skippable() && self.run.skips(id) && !vetoes.contains(&id))
     }
 
     /// Returns whether a host or node has been reported as lost.

@@ -85,6 +85,17 @@ fn paused_updates(services: &[Lacking], problems: &mut Problems<'_>) {
     }
 }
 
+impl Survey {
+    /// Counts the services that should run, but have no replica.
+    pub fn services_down(&self) -> usize {
+        let found = self.services.iter().flatten();
+        let lacking = found.flat_map(|found| &found.lacking);
+        lacking
+            .filter(|service| service.running == 0 && service.lacks_replicas())
+            .count()
+    }
+}
+
 /// Warns of the nodes whose file systems no run has seen since their reboot. Their replicas look healthy.
 fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
     for node in survey.hosts.cluster.nodes.values() {

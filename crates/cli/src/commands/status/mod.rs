@@ -1,6 +1,7 @@
 //! `launchpad status`: shows whether the cluster is healthy. It is not a run: it has no phases and
 //! writes no log, so a monitor can call it every minute.
 
+mod alert;
 mod screen;
 
 use std::path::PathBuf;
@@ -11,12 +12,17 @@ use clap::Args;
 use config::Reads;
 use product::run::{Clock, Run, RunInputs};
 use product::status::{Status, survey};
+use report::Style;
+use tokio::time::Instant;
 
-use crate::error::{self, CliError};
+use crate::error::CliError;
 use crate::hosts::reach::Hosts;
 use crate::hosts::writer::Writer;
 use crate::input::configuration;
-use crate::options::{BackupOptions, ClusterOptions, Common, OutputFormat, nonzero_duration};
+use crate::options::{
+    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, check_id, nonzero_duration,
+    validate_skips,
+};
 use crate::run::session;
 use crate::signals::next_signal;
 use crate::world::World;
@@ -40,9 +46,18 @@ pub(crate) struct StatusArguments {
     /// Time limit for the whole command
     #[arg(long, value_name = "TIME", default_value = "15s", value_parser = nonzero_duration)]
     pub(crate) timeout: Duration,
+    /// Exit with 1 on a warning, too, such as a service that lacks replicas
+    #[arg(long)]
+    pub(crate) fail_on_warning: bool,
+    /// Turn the errors of this check into warnings, and exempt it from `--fail-on-warning`
+    /// (repeatable or comma-separated)
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = check_id)]
+    pub(crate) skip_check: Vec<String>,
     /// Output format
     #[arg(long, value_enum, default_value = "table", value_name = "FORMAT")]
     pub(crate) output: OutputFormat,
+    #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
     #[command(flatten)]
@@ -50,6 +65,8 @@ pub(crate) struct StatusArguments {
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Result<u8, CliError> {
+    let started = Instant::now();
+    validate_skips(&arguments.skip_check, arguments.fail_on_warning)?;
     let (common, cluster) = (&arguments.common, &arguments.cluster);
     let config = configuration::load(world, cluster, Reads::Cluster).await?;
     let writer = Writer::new(world);
@@ -66,6 +83,7 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     let inputs = RunInputs {
         stored_backups: backups::list(world, &config, &options).into(),
         searched: Some(backups::searched(world, &config, &options)),
+        skipped_checks: Some(arguments.skip_check.iter().cloned().collect()),
         ..RunInputs::default()
     };
     let now = Arc::clone(&world.now);
@@ -87,16 +105,17 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     // `status` has no log file that could hold the causes.
     let is_verbose = arguments.verbose || session::is_debug(world, common);
     let style = world.style(&world.stdout);
+    let services_down = survey.services_down();
+    let verdict = screen::verdict(&status, services_down, style);
     world.print(&match arguments.output {
-        OutputFormat::Table if is_verbose => screen::verbose(&status, now, style),
-        OutputFormat::Table if arguments.all => screen::text(&status, now, usize::MAX, style),
-        OutputFormat::Table => screen::text(&status, now, screen::ROWS, style),
+        OutputFormat::Table if is_verbose => screen::verbose(&status, verdict, now, style),
+        OutputFormat::Table if arguments.all => {
+            screen::text(&status, verdict, now, usize::MAX, style)
+        }
+        OutputFormat::Table => screen::text(&status, verdict, now, screen::ROWS, style),
         // The status contains only strings and numbers, so serialization cannot fail.
         OutputFormat::Json => output::pretty(&serde_json::to_value(&status).unwrap_or_default()),
     })?;
-    Ok(if status.healthy {
-        error::DONE
-    } else {
-        error::FAILED
-    })
+    let verdict = screen::verdict(&status, services_down, Style::Plain);
+    Ok(alert::conclude(world, &status, verdict, arguments, started.elapsed()).await)
 }

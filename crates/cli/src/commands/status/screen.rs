@@ -15,8 +15,14 @@ const COLUMNS: usize = 80;
 pub(super) const ROWS: usize = 23;
 
 /// Returns the verdict, the figures, and as many problems as fit into `rows`, but at least one.
-pub(super) fn text(status: &Status, now: i64, rows: usize, style: Style) -> String {
-    let mut lines = vec![verdict(status, style)];
+pub(super) fn text(
+    status: &Status,
+    verdict: String,
+    now: i64,
+    rows: usize,
+    style: Style,
+) -> String {
+    let mut lines = vec![verdict];
     for (name, value) in figures(status, now) {
         let line = Line::info(format!("  {name:<14}{}", printable(&value)));
         lines.extend(wrap(&line, style));
@@ -35,8 +41,8 @@ pub(super) fn text(status: &Status, now: i64, rows: usize, style: Style) -> Stri
 }
 
 /// Returns the text with all problems, followed by the causes of what is unknown.
-pub(super) fn verbose(status: &Status, now: i64, style: Style) -> String {
-    let mut text = text(status, now, usize::MAX, style);
+pub(super) fn verbose(status: &Status, verdict: String, now: i64, style: Style) -> String {
+    let mut text = text(status, verdict, now, usize::MAX, style);
     if !status.unknown.is_empty() {
         text.push('\n');
     }
@@ -55,7 +61,8 @@ pub(super) fn verbose(status: &Status, now: i64, style: Style) -> String {
     text
 }
 
-fn verdict(status: &Status, style: Style) -> String {
+/// Returns the first line.
+pub(super) fn verdict(status: &Status, services_down: usize, style: Style) -> String {
     let counted = |(level, noun)| {
         let all = status.problems.iter();
         let number = all.filter(|one| one.level == level).count();
@@ -63,10 +70,13 @@ fn verdict(status: &Status, style: Style) -> String {
     };
     let levels = [(Level::Error, "error"), (Level::Warning, "warning")];
     let counts: String = levels.into_iter().filter_map(counted).collect();
-    let verdict = match status.healthy {
-        true => style.paint(Tone::Good, "healthy"),
-        false => style.paint(Tone::Bad, "not healthy"),
+    let (tone, verdict) = match (status.healthy, services_down) {
+        (false, _) => (Tone::Bad, "not healthy".to_owned()),
+        (true, 0) => (Tone::Good, "healthy".to_owned()),
+        (true, 1) => (Tone::Warn, "1 service has no replica".to_owned()),
+        (true, down) => (Tone::Warn, format!("{down} services have no replica")),
     };
+    let verdict = style.paint(tone, &verdict);
     format!("{}: {verdict}{counts}", printable(&status.cluster))
 }
 

@@ -73,3 +73,12 @@ fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [Stri
     let rule = "|---".repeat(N);
     format!("{}{rule}|\n{rows}", line(header.map(str::to_owned)))
 }
+
+/// Returns the command with which the manual monitors a cluster.
+pub(crate) fn monitor_command() -> String {
+    let scripts = snippets::blocks(&read("docs/automation.md"), "sh");
+    let found = scripts
+        .iter()
+        .find(|script| script.starts_with("launchpad status"));
+    found.unwrap().trim().to_owned()
+}

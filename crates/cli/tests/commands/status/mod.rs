@@ -3,4 +3,5 @@
 pub(crate) mod describe;
 mod diagnosis;
 mod health;
+mod monitor;
 mod services;
