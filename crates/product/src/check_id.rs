@@ -123,6 +123,7 @@ checks! {
     ManagersLost "managers-lost" Required Run "no manager of the swarm answers"
     FormerManager "former-manager" Required Run "a host has a stale copy of the swarm"
     Autolock "autolock" Required Run "the swarm has autolock enabled"
+    ExternalCa "external-ca" Required Run "the swarm gets its certificates from an MKE that was removed"
     PodNetwork "pod-network" Skippable Run "the network of pods or services overlaps with another one"
     AddressPool "address-pool" Required Run "the first networks of a new swarm would overlap a host or a bridge"
     SwarmFlags "swarm-flags" Required Run "a flag in `swarmInstallFlags` applies only to the first manager"

@@ -43,6 +43,9 @@ pub struct MkeOnHost {
     /// Whether a containerd task of MKE runs.
     #[serde(skip)]
     pub has_task: bool,
+    /// The URL of an external CA of the swarm that belongs to MKE. Only set on managers.
+    #[serde(skip)]
+    pub swarm_ca_url: Option<String>,
     /// Whether the data directory has a volume of the controller. Only read for `kind: swarm`.
     #[serde(skip)]
     pub has_controller_volume: bool,

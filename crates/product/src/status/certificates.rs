@@ -100,6 +100,7 @@ pub(super) fn check(
     for (role, wanted) in of_mke.into_iter().chain(of_msr) {
         compare(survey, role, &wanted, time, problems);
     }
+    orphaned_authority(survey, problems);
     for (id, facts) in survey.hosts.facts() {
         for (kind, read) in of_host(survey, id, facts) {
             let (key, name) = kind.names();
@@ -138,6 +139,24 @@ pub(super) fn check(
         }
     }
     first
+}
+
+/// Warns about a plain swarm that still asks MKE to sign its certificates. With `kind: mke`, a
+/// missing MKE is an error of its own.
+fn orphaned_authority(survey: &Survey, problems: &mut Problems<'_>) {
+    if survey.hosts.run.has(Stack::Mke) {
+        return;
+    }
+    let mut facts = survey.hosts.facts();
+    if let Some(url) = facts.find_map(|(_, facts)| facts.mke.swarm_ca_url.as_ref()) {
+        let message = format!(
+            "the swarm still uses the CA of a removed MKE (`{url}`), so nodes may be unable to \
+             join, or to renew their certificates"
+        );
+        let hint = "before the node certificates expire, install MKE again, or move the workloads \
+                    to a new swarm";
+        problems.push(CheckId::ExternalCa.warning(None, message, hint));
+    }
 }
 
 /// Warns about servers that do not have the configured certificate, or have it although it is unusable.

@@ -2,6 +2,7 @@
 
 pub(crate) mod describe;
 mod diagnosis;
+mod external_ca;
 mod health;
 mod monitor;
 mod services;

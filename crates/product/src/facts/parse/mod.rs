@@ -2,6 +2,7 @@
 //! and no error is returned.
 
 mod engine;
+mod external_ca;
 pub(crate) mod foreign;
 mod network;
 pub(super) mod part;
@@ -116,6 +117,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
     facts.system.clock_skew_seconds = skew(&part("clock"), question.now);
     engine::engine(&mut facts, &part);
     facts.engine.foreign = foreign::engine(&facts, &part);
+    facts.mke.swarm_ca_url = external_ca::of_mke(&part("engine"));
     facts.mke.has_task = part("containerd")
         .good()
         .iter()
