@@ -60,6 +60,10 @@ pub struct FailedCommand {
     pub status: String,
     /// The last lines of its standard error.
     pub stderr_tail: Vec<String>,
+    /// The last lines of its standard output, if it is a command of the operator. The output of
+    /// launchpad's own commands is data, and may contain secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stdout_tail: Vec<String>,
 }
 
 impl Failure {

@@ -110,6 +110,7 @@ impl Redaction {
         self.hint(failure.hint.as_mut());
         if let Some(command) = &mut failure.command {
             self.texts(command.stderr_tail.iter_mut().chain([&mut command.command]));
+            self.texts(&mut command.stdout_tail);
         }
     }
 

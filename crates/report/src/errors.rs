@@ -1,4 +1,4 @@
-//! Formats failures for display: message, host, phase, command, stderr, causes and hint.
+//! Formats failures for display: message, host, phase, command, its output, causes and hint.
 //!
 //! Identical failures on different hosts are merged, so that a repository outage produces one error
 //! instead of two hundred.
@@ -9,8 +9,8 @@ use crate::fold::Titles;
 use crate::phrases::{name_hosts, with_id};
 use crate::printable::{printable, printable_lines};
 
-/// Maximum number of stderr lines shown for a failed command.
-const STDERR_LINES: usize = 20;
+/// Maximum number of lines shown of each output stream of a failed command.
+const TAIL_LINES: usize = 20;
 
 /// Failures that differ only in their host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct Group<'a> {
 
 /// Groups equal failures, in order of first occurrence.
 ///
-/// The comparison ignores the command's stderr and the name of the affected host.
+/// The comparison ignores the command's output and the name of the affected host.
 pub fn group<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = Vec::new();
     let mut places = std::collections::HashMap::new();
@@ -80,7 +80,8 @@ pub fn block(group: &Group<'_>, titles: &Titles) -> Vec<String> {
     if let Some(command) = &failure.command {
         lines.push(format!("  command: {}", printable(&command.command)));
         lines.push(format!("  ended with: {}", printable(&command.status)));
-        lines.extend(stderr(group, &command.stderr_tail));
+        lines.extend(output(group, "stdout", &command.stdout_tail));
+        lines.extend(output(group, "stderr", &command.stderr_tail));
     }
     if let Some(hint) = &failure.hint {
         lines.push(format!("  hint: {}", printable(hint)));
@@ -106,16 +107,16 @@ pub fn one_line(failure: &Failure) -> String {
     printable(&failure.to_string()).into_owned()
 }
 
-fn stderr(group: &Group<'_>, tail: &[String]) -> Vec<String> {
+fn output(group: &Group<'_>, stream: &str, tail: &[String]) -> Vec<String> {
     let Some(skipped) = tail.len().checked_sub(1) else {
         return Vec::new();
     };
-    let skipped = (skipped + 1).saturating_sub(STDERR_LINES);
+    let skipped = (skipped + 1).saturating_sub(TAIL_LINES);
     let whose = match group.hosts.as_slice() {
         [first, _, ..] => format!(" of {}", printable(first)),
         _ => String::new(),
     };
-    let mut lines = vec![format!("  stderr{whose}:")];
+    let mut lines = vec![format!("  {stream}{whose}:")];
     let shown = tail.iter().skip(skipped);
     lines.extend(shown.map(|line| format!("    | {}", printable(line)).trim_end().to_owned()));
     lines
@@ -203,6 +204,7 @@ mod tests {
                 command: "apt-get install docker-ee".to_owned(),
                 status: "exit status 100".to_owned(),
                 stderr_tail: stderr,
+                stdout_tail: Vec::new(),
             });
         failure.causes = vec![format!("no answer for {host}")];
         failure

@@ -18,7 +18,7 @@ use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::Facts;
 use crate::host::file_checks::RESTART_HINT;
-use crate::run::failure::{explain, last_lines};
+use crate::run::failure::{StdoutTail, explain, last_lines};
 use crate::run::{ClusterDomain, Hosts, Run};
 
 const HOOK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -182,7 +182,11 @@ pub(crate) async fn run(
             true => command.elevated(),
             false => command,
         };
-        let mut show = |line: &str| cx.progress(id, format!("hook {number}: {line}"));
+        let mut stdout = StdoutTail::default();
+        let mut show = |line: &str| {
+            stdout.push(line);
+            cx.progress(id, format!("hook {number}: {line}"));
+        };
         let ended = host
             .stream(command, &mut show)
             .await
@@ -194,6 +198,7 @@ pub(crate) async fn run(
                     command: mask.configured("", &json!(text)),
                     status: ended.status.to_string(),
                     stderr_tail: last_lines(&ended.stderr),
+                    stdout_tail: stdout.into_lines(),
                 })
                 .hint(hint(&ended.stderr, host.has_sudo_password())));
         }

@@ -347,6 +347,7 @@ fn conclude(operation: &Operation, status: i64, transcript: &Transcript) -> Resu
         command: format!("docker run {} {name}", operation.image),
         status: format!("exit status {status}"),
         stderr_tail: transcript.tail.iter().cloned().collect(),
+        stdout_tail: Vec::new(),
     }))
 }
 

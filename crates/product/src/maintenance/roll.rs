@@ -40,7 +40,7 @@ use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
 use crate::mke::readiness;
 use crate::msr;
-use crate::run::failure::{explain_briefly, last_lines};
+use crate::run::failure::{StdoutTail, explain_briefly, last_lines};
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
 use crate::workloads::wait::{conclusion, mounts, start_containers};
@@ -277,9 +277,12 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
         true => command.elevated(),
         false => command,
     };
-    let ended = host
-        .stream(command, &mut |line| cx.progress(id, line))
-        .await;
+    let mut stdout = StdoutTail::default();
+    let mut show = |line: &str| {
+        stdout.push(line);
+        cx.progress(id, line);
+    };
+    let ended = host.stream(command, &mut show).await;
     let ended = ended.map_err(|error| {
         let mut failure = explain_briefly("the result of the command is unknown", &error);
         // The manager would retry the step.
@@ -291,6 +294,7 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
             command: shown_command(&cx.run),
             status: ended.status.to_string(),
             stderr_tail: last_lines(&ended.stderr),
+            stdout_tail: stdout.into_lines(),
         });
         return Err(failure.hint(match job.is_elevated {
             true => "check on the host what the command has changed",

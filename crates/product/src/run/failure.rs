@@ -1,5 +1,6 @@
 //! Converts `rig` errors into failures for the event stream.
 
+use std::collections::VecDeque;
 use std::error::Error;
 
 use phase::failure::FailedCommand;
@@ -8,7 +9,7 @@ use rig::{CommandError, ConnectionError};
 
 use crate::run::ClusterDomain;
 
-const STDERR_LINES: usize = 20;
+const TAIL_LINES: usize = 20;
 
 /// `docker run` has the same exit status if the program is missing in an image.
 const MISSING_PROGRAM: &str = "install the missing program on the host, or add its directory to `PATH`, then run again. \
@@ -78,6 +79,7 @@ fn with_command(failure: Failure, error: &CommandError) -> Failure {
             command: command.to_owned(),
             status: status.to_string(),
             stderr_tail: last_lines(stderr),
+            stdout_tail: Vec::new(),
         }),
     }
 }
@@ -141,11 +143,29 @@ pub fn last_lines(stderr: &str) -> Vec<String> {
     let mut tail: Vec<String> = stderr
         .lines()
         .rev()
-        .take(STDERR_LINES)
+        .take(TAIL_LINES)
         .map(str::to_owned)
         .collect();
     tail.reverse();
     tail
+}
+
+/// The last lines that a streamed command has printed. Package managers explain their failures on
+/// standard output.
+#[derive(Default)]
+pub(crate) struct StdoutTail(VecDeque<String>);
+
+impl StdoutTail {
+    pub(crate) fn push(&mut self, line: &str) {
+        if self.0.len() == TAIL_LINES {
+            self.0.pop_front();
+        }
+        self.0.push_back(line.to_owned());
+    }
+
+    pub(crate) fn into_lines(self) -> Vec<String> {
+        self.0.into()
+    }
 }
 
 pub fn explain_action(error: &configurer::ActionError) -> Failure {

@@ -46,6 +46,7 @@ impl FinishedCommand {
             command,
             status: self.status.to_string(),
             stderr_tail: last_lines(&self.stderr),
+            stdout_tail: Vec::new(),
         }
     }
 }

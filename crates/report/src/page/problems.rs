@@ -90,14 +90,14 @@ fn entry(page: &mut Markup, name: &'static str, value: &str) {
         .tags("</dd></div>");
 }
 
-/// Writes the last output of the group's first host: the stderr stored in the failure, or else the
+/// Writes the last output of the group's first host: the lines stored in the failure, or else the
 /// output of the host's last failed command.
 fn write_output(page: &mut Markup, history: &History, group: &Group<'_>) {
     let of_failure = group
         .failure
         .command
         .iter()
-        .flat_map(|command| &command.stderr_tail);
+        .flat_map(|command| command.stdout_tail.iter().chain(&command.stderr_tail));
     let mut lines: Vec<&str> = of_failure.map(String::as_str).collect();
     let host = group.hosts.first().copied().unwrap_or_default();
     if lines.is_empty() {

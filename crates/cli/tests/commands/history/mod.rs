@@ -1,6 +1,7 @@
 //! Tests what runs leave on this machine.
 
 mod audit;
+mod failed_commands;
 mod released_state;
 mod runs;
 mod summaries;
