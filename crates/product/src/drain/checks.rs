@@ -14,6 +14,7 @@ use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
 use crate::swarm::prune;
+use crate::swarm::unlisted_nodes::host_suffix;
 
 /// Warns if workers will be upgraded without admin credentials, which are needed to evict pods.
 pub(crate) fn pods(hosts: &Hosts) -> Option<Finding> {
@@ -90,6 +91,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
     let nodes = hosts.cluster.nodes.iter();
     let drained = nodes.filter(|(_, node)| node.labels.contains_key(LABEL_DRAINED));
     let findings = drained.filter_map(|(id, node)| {
+        let host = host_suffix(hosts, id, &node.hostname);
         let (why, hint) = if node.state != NodeState::Ready {
             (format!(" while it is {}", node.state), RETURN_HINT)
         } else if !hosts.cluster.is_selected(id) {
@@ -105,7 +107,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
         } else {
             "drained"
         };
-        let message = format!("the node `{name}` stays {state} from an earlier run{why}");
+        let message = format!("the node `{name}`{host} stays {state} from an earlier run{why}");
         Some(CheckId::LeftDrained.warning(None, message, hint))
     });
     findings.collect()

@@ -15,6 +15,7 @@ use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node_changes::predict_return;
+use crate::swarm::unlisted_nodes::both_names;
 use crate::workloads::wait::start_containers;
 
 #[derive(Default)]
@@ -27,12 +28,14 @@ pub struct ReturnNodes {
 pub struct ReturnToService {
     /// The id and host name of each node.
     nodes: Vec<(String, String)>,
+    /// Their names for the operator.
+    #[serde(skip)]
+    names: Vec<String>,
 }
 
 impl fmt::Display for ReturnToService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = self.nodes.iter().map(|(_, name)| name.as_str()).collect();
-        write!(f, "return nodes to service: {}", names.join(", "))
+        write!(f, "return nodes to service: {}", self.names.join(", "))
     }
 }
 
@@ -78,8 +81,15 @@ impl Phase<ClusterDomain> for ReturnNodes {
             Some(_) => "only if the run that holds the lock leaves them drained",
             None => "an earlier run has not finished",
         };
-        let step = Step::new(leader, ReturnToService { nodes }, why, Disruption::Live)
-            .needing([Need::Kubernetes]);
+        let names = nodes.iter().map(|(id, name)| both_names(hosts, id, name));
+        let names = names.collect();
+        let step = Step::new(
+            leader,
+            ReturnToService { nodes, names },
+            why,
+            Disruption::Live,
+        )
+        .needing([Need::Kubernetes]);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
 

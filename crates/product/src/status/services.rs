@@ -6,6 +6,8 @@ use config::Suggest;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
+use crate::run::Hosts;
+use crate::swarm::unlisted_nodes::host_of;
 use crate::workloads::shortages::{Lacking, Unfinished};
 use crate::workloads::text::list;
 use crate::workloads::wait::mounts::LABEL_MOUNTS;
@@ -45,7 +47,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
             None => format!("repair those that are down, then run `{apply}`, which waits for them"),
         };
         problems.add(
-            Some(node),
+            Some(host_name(&survey.hosts, node)),
             CheckId::UnfinishedDowntime.warning(None, message, hint),
         );
     }
@@ -111,9 +113,17 @@ fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
                 "mount them, restart the containers that have started without them, and run `{apply}`"
             );
             problems.add(
-                Some(&node.hostname),
+                Some(host_name(&survey.hosts, &node.hostname)),
                 CheckId::MissingMount.warning(None, message, hint),
             );
         }
     }
+}
+
+/// Returns the name under which the other problems of a node's host appear.
+fn host_name<'a>(hosts: &'a Hosts, hostname: &'a str) -> &'a str {
+    let nodes = hosts.cluster.nodes.iter();
+    let mut named = nodes.filter(|(_, node)| node.hostname == hostname);
+    let host = named.find_map(|(id, _)| host_of(hosts, id));
+    host.map_or(hostname, |id| hosts.run.name(id))
 }

@@ -126,6 +126,25 @@ pub(crate) fn node_of(hosts: &Hosts, id: HostId) -> Option<&str> {
     found.map(|(key, _)| key.as_str())
 }
 
+/// Returns the configured host of a node.
+pub(crate) fn host_of(hosts: &Hosts, node: &str) -> Option<HostId> {
+    hosts.run.ids().find(|id| node_of(hosts, *id) == Some(node))
+}
+
+/// Returns ` (host NAME)` to follow the name of a node, or nothing if its host has the same name.
+/// `docker` accepts only the name of the node, and `--only` only that of the host.
+pub(crate) fn host_suffix(hosts: &Hosts, node: &str, hostname: &str) -> String {
+    match host_of(hosts, node).map(|id| hosts.run.name(id)) {
+        Some(name) if name != hostname => format!(" (host {name})"),
+        _ => String::new(),
+    }
+}
+
+/// Returns the name of a node, followed by that of its host if they differ.
+pub(crate) fn both_names(hosts: &Hosts, node: &str, hostname: &str) -> String {
+    format!("{hostname}{}", host_suffix(hosts, node, hostname))
+}
+
 /// Returns the unlisted nodes with their ids and the versions of their engines. MKE runs on them, too.
 pub(crate) fn engines(hosts: &Hosts) -> impl Iterator<Item = (&str, &Node, Version)> {
     let nodes = unlisted(hosts).into_iter();

@@ -2,6 +2,7 @@
 
 mod audit;
 mod failed_commands;
+mod node_names;
 mod released_state;
 mod runs;
 mod summaries;

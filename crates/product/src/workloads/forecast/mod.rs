@@ -21,6 +21,7 @@ use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node::Node;
+use crate::swarm::unlisted_nodes::both_names;
 use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::ids::{NodeId, WorkloadKey};
@@ -133,10 +134,8 @@ pub(crate) async fn announce(
     unfinished::spare_last_nodes(cx, &forecast.disruption, &forecast.left_drained, &nodes)?;
     state.ledger().set_disruption(forecast.disruption);
     if !forecast.left_drained.is_empty() {
-        let names = list(
-            forecast.left_drained.iter().map(|node| &node.hostname),
-            ", ",
-        );
+        let name = |node: &Node| both_names(hosts, &node.id, &node.hostname);
+        let names = list(forecast.left_drained.iter().map(name), ", ");
         plan.steps[first].notices.push(format!(
             "Also unavailable during the whole run: {names} (out of service)."
         ));

@@ -10,6 +10,7 @@ use super::state::{READ_TIMEOUT, State, warn_unknown};
 use super::{recovery, unproven};
 use crate::check_id::CheckId;
 use crate::run::{ClusterDomain, Hosts, lock};
+use crate::swarm::unlisted_nodes::both_names;
 use crate::workloads::decide::findings::Findings;
 use crate::workloads::decide::record::Record;
 use crate::workloads::ids::NodeId;
@@ -149,10 +150,8 @@ pub fn unfinished_notice(hosts: &Hosts) -> Option<String> {
     let open = nodes.filter(|(id, node)| {
         Record::of(node).is_some_and(is_open) && hosts.cluster.is_selected(id)
     });
-    let names = list(
-        Vec::from_iter(open.map(|(_, node)| &node.hostname)).iter(),
-        ", ",
-    );
+    let names = open.map(|(id, node)| both_names(hosts, id, &node.hostname));
+    let names = list(names.collect::<Vec<_>>().iter(), ", ");
     if names.is_empty() || !hosts.run.protects_workloads() || lock::holder(hosts).is_some() {
         return None;
     }
