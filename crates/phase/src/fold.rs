@@ -270,6 +270,7 @@ pub(crate) fn predictions(step: &AnyStep, before: &Value, after: &Value) -> Vec<
 
 /// Returns the serialisable form of a step, without predictions or outage.
 pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedStep {
+    let names = |hosts: &[HostId]| hosts.iter().map(|id| roster.name(*id).to_owned()).collect();
     PlannedStep {
         phase: phase.to_owned(),
         host: roster.name(step.host).to_owned(),
@@ -278,11 +279,8 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         what: step.change.what.clone(),
         why: step.why.clone(),
         disruption: step.disruption,
-        also: step
-            .also
-            .iter()
-            .map(|id| roster.name(*id).to_owned())
-            .collect(),
+        also: names(&step.also),
+        updates: names(&step.updates),
         change: step.change.value.clone(),
         predicts: Vec::new(),
         edits: step.change.edits.clone(),

@@ -123,6 +123,9 @@ pub struct PlannedStep {
     /// Other hosts that are subject to the same disruption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<String>,
+    /// The hosts whose nodes the step updates, if `host` only sends the commands.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub updates: Vec<String>,
     /// The typed change of the phase.
     pub change: serde_json::Value,
     /// The predicted changes to facts.
@@ -190,6 +193,13 @@ impl PlannedStep {
             true => &self.host,
             false => self.node_name.as_deref().unwrap_or(CLUSTER),
         }
+    }
+
+    /// Returns the hosts that the step acts on.
+    pub fn affected_hosts(&self) -> impl Iterator<Item = &str> {
+        let own = self.updates.is_empty().then_some(&self.host);
+        let others = self.updates.iter().chain(&self.also);
+        own.into_iter().chain(others).map(String::as_str)
     }
 
     /// Returns the id of the target, if it is a node.

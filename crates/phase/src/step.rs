@@ -26,6 +26,8 @@ pub struct Step<C> {
     pub disruption: Disruption,
     /// Other hosts that are subject to the same disruption.
     pub also: Vec<HostId>,
+    /// The hosts whose nodes the step updates, if `host` only sends the commands.
+    pub updates: Vec<HostId>,
     /// The resources that the step destroys.
     pub losses: Vec<Loss>,
     /// Describes the cleanup after a failure. If `None`,
@@ -74,6 +76,7 @@ impl<C> Step<C> {
             why: why.into(),
             disruption,
             also: Vec::new(),
+            updates: Vec::new(),
             losses: Vec::new(),
             cleanup: None,
             is_incidental: false,
@@ -89,6 +92,13 @@ impl<C> Step<C> {
     pub fn also_on(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
         let host = self.host;
         self.also = hosts.into_iter().filter(|other| *other != host).collect();
+        self
+    }
+
+    /// Declares the hosts that count as changed, instead of the manager that updates their nodes.
+    #[must_use]
+    pub fn updating(mut self, hosts: impl IntoIterator<Item = HostId>) -> Self {
+        self.updates = hosts.into_iter().collect();
         self
     }
 
@@ -187,6 +197,7 @@ impl<C> Step<C> {
             why: self.why.clone(),
             disruption: self.disruption,
             also: self.also.clone(),
+            updates: self.updates.clone(),
             losses: self.losses.clone(),
             cleanup: self.cleanup,
             is_incidental: self.is_incidental,

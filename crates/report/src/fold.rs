@@ -664,10 +664,11 @@ impl Fold {
         if ok && started.as_ref().is_some_and(returns) {
             self.drained.remove(host);
         }
-        self.affected_hosts.insert(host.to_owned());
         if let Some(running) = &started {
-            self.affected_hosts
-                .extend(running.step.also.iter().cloned());
+            let affected = running.step.affected_hosts();
+            self.affected_hosts.extend(affected.map(str::to_owned));
+        } else {
+            self.affected_hosts.insert(host.to_owned());
         }
         let ended = EndedStep {
             phase: phase.to_owned(),

@@ -50,7 +50,6 @@ use serde_json::{Value, json};
 pub use self::text::text;
 use crate::fold::Titles;
 use crate::impact::Impact;
-use crate::page::history::disturbed;
 use crate::phrases::count;
 use crate::printable::printable;
 
@@ -171,7 +170,7 @@ fn changed(step: &PlannedStep) -> Vec<&str> {
     let demoted = step.node_name.as_deref().filter(|_| is_demotion);
     match step.changes_node() {
         true => vec![demoted.unwrap_or(&step.target)],
-        false => disturbed(step).collect(),
+        false => step.affected_hosts().collect(),
     }
 }
 

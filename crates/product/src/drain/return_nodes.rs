@@ -15,7 +15,7 @@ use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node_changes::predict_return;
-use crate::swarm::unlisted_nodes::both_names;
+use crate::swarm::unlisted_nodes::{both_names, host_of};
 use crate::workloads::wait::start_containers;
 
 #[derive(Default)]
@@ -83,12 +83,15 @@ impl Phase<ClusterDomain> for ReturnNodes {
         };
         let names = nodes.iter().map(|(id, name)| both_names(hosts, id, name));
         let names = names.collect();
+        let returned = nodes.iter().filter_map(|(id, _)| host_of(hosts, id));
+        let returned: Vec<_> = returned.collect();
         let step = Step::new(
             leader,
             ReturnToService { nodes, names },
             why,
             Disruption::Live,
         )
+        .updating(returned)
         .needing([Need::Kubernetes]);
         step.for_cluster().of_kind(StepKind::Recovery).into()
     }
