@@ -37,6 +37,7 @@ const ADDED_WARNINGS: &[CheckId] = &[
     CheckId::AddressPool,
     CheckId::SwarmFlags,
     CheckId::ManagerInactive,
+    CheckId::SwarmAddress,
 ];
 
 /// A plan saved for review.

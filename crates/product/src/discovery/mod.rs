@@ -19,6 +19,7 @@ use crate::facts::parse::foreign;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
+use crate::run::settings::node_network;
 use crate::run::standing::Unread;
 use crate::run::{ClusterDomain, Run, lock};
 use crate::tool::names::POD_PREFIX;
@@ -146,6 +147,7 @@ async fn run_script(
         host.unset(outdated);
     }
     lock::record(run, id, &facts);
+    node_network::record(run, id, &mut facts);
     let installer = facts.installers.get(MSR.container);
     let restarts = |operation| ["upgrade", "reconfigure"].contains(&operation);
     if installer.is_some_and(|one| one.running && restarts(one.label(LABEL_OPERATION))) {

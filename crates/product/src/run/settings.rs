@@ -1,5 +1,7 @@
 //! The effective settings of a run, derived from the configuration and the command line.
 
+pub(crate) mod node_network;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -244,9 +246,11 @@ impl Run {
     }
 
     pub fn advertise_address(&self, id: HostId, facts: &Facts) -> String {
+        let chosen = || Some(node_network::chosen_address(self, id, facts)?.to_string());
         self.host_config(id)
             .swarm_address
             .clone()
+            .or_else(chosen)
             .unwrap_or_else(|| facts.network.internal_address.clone())
     }
 

@@ -16,6 +16,7 @@ pub(crate) mod lineage_label;
 pub(crate) mod majority;
 pub(crate) mod markers;
 pub(crate) mod msr_ucp_url;
+pub(crate) mod new_nodes;
 pub(crate) mod node;
 pub(crate) mod node_changes;
 pub(crate) mod node_flags;

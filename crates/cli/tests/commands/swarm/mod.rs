@@ -3,5 +3,6 @@
 mod addresses;
 mod labels;
 pub(crate) mod networks;
+mod new_nodes;
 mod pruned_hosts;
 mod roles;

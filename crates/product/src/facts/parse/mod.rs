@@ -4,7 +4,7 @@
 mod engine;
 mod external_ca;
 pub(crate) mod foreign;
-mod network;
+pub(crate) mod network;
 pub(super) mod part;
 pub(crate) mod unknown;
 mod windows;

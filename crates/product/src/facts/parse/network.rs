@@ -7,7 +7,7 @@ use crate::facts::{Facts, InterfaceAddress};
 use crate::tool::names::is_network_bridge;
 
 /// Parses `ip -o addr show`: `2: eth0    inet 10.0.0.1/24 brd ...`.
-pub(super) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
+pub(crate) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
     lines
         .iter()
         .filter_map(|line| {
@@ -78,7 +78,7 @@ fn device(route: &str) -> Option<String> {
 }
 
 /// Returns whether a container engine or a cluster network created the interface.
-fn is_container_interface(interface: &str) -> bool {
+pub(crate) fn is_container_interface(interface: &str) -> bool {
     let others = [
         "docker", "veth", "cni", "flannel", "vxlan", "cali", "tunl", "kube", "virbr", "lxc",
     ];
