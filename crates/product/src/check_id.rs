@@ -108,6 +108,7 @@ checks! {
     NodeState "node-state" Required Run "a node is not ready, not in the swarm, locked, or has an error"
     NodeAddress "node-address" Required Run "a node joined with an address that its host no longer has, or that differs from the configured one"
     SwarmAddress "swarm-address" Required Run "new nodes would use a public address, or one of several private networks"
+    SmallMtu "small-mtu" Required Run "overlay networks assume a larger MTU than the network of the swarm has"
     NodeInactive "node-inactive" Required Run "a node is drained or paused"
     ManagerInactive "manager-inactive" Required Run "MKE would be installed or upgraded while a manager is drained or paused"
     LeftDrained "left-drained" Required Run "an unfinished run has left a node drained"

@@ -182,7 +182,7 @@ fn guide(check: CheckId) -> &'static str {
         NoSwarm | ManagersLost | RestoreTarget => "recovery.md#restore-on-new-hosts",
         FormerManager => "recovery.md#an-old-manager-returns",
         Autolock => "safety.md#autolock",
-        SwarmAddress => "install.md#addresses-of-nodes",
+        SwarmAddress | SmallMtu => "install.md#addresses-of-nodes",
         AddressPool | SwarmFlags => "install.md#networks-of-the-swarm",
         PodNetwork | InstallSettings => "configuration.md#settings-that-only-an-install-reads",
         MkeState | OtherMkeRelease | MkeLeftovers | UnfinishedRestore => "recovery.md#restore-mke",

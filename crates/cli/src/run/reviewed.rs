@@ -38,6 +38,7 @@ const ADDED_WARNINGS: &[CheckId] = &[
     CheckId::SwarmFlags,
     CheckId::ManagerInactive,
     CheckId::SwarmAddress,
+    CheckId::SmallMtu,
 ];
 
 /// A plan saved for review.

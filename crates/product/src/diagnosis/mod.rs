@@ -159,6 +159,7 @@ checks! {
     Swarm swarm::node_flags::findings:            __         Yes    __          Yes      __       __       __;
     Swarm swarm::new_nodes::named_addresses:      __         Yes    __          Yes      Yes      __       __;
     Swarm swarm::new_nodes::doubtful_address:     __         Yes    __          __       __       __       __;
+    Swarm swarm::new_nodes::small_mtu:            __         Yes    __          __       __       __       __;
     Swarm swarm::checks::changed_addresses:       __         Yes    __          __       __       __       __;
     Mcr   engine::checks::changed_repository:     __         Yes    __          __       __       __       __;
     Mke   mke::checks::running_installer:         __         Yes    __          __       __       __       __;

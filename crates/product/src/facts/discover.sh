@@ -140,6 +140,14 @@ END
   text=$(ip -o addr show scope global; ip -o route list scope global; ip -o route list default)
 say network 0
 if [ -n "$all" ]; then
+  # The interfaces that have an address, and a smaller MTU than overlay networks assume.
+  addresses=$text text=
+  for place in /sys/class/net/*; do
+    case $addresses in *": ${place##*/} "*) ;; *) continue ;; esac
+    read -r size 2>/dev/null <"$place/mtu" || continue
+    [ "$size" -ge 1500 ] || text=$text${text:+$nl}"${place##*/} $size"
+  done
+  [ -z "$text" ] || say small-mtus 0
   # Without `state` it looks at more than it prints.
   quick ports ss -Htln state listening
   slow localhost 5 getent hosts localhost

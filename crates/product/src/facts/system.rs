@@ -81,6 +81,9 @@ pub struct Network {
     pub private_interface: Option<String>,
     /// The address that other nodes use to reach this host.
     pub internal_address: String,
+    /// The MTU of each interface that has less than 1500 bytes. Not read on Windows.
+    #[serde(skip)]
+    pub small_mtus: BTreeMap<String, u32>,
     /// The listening TCP ports.
     pub listening: Vec<u16>,
     /// The active firewall, if it is firewalld or ufw.

@@ -93,3 +93,35 @@ async fn a_dns_name_as_the_swarm_address_is_refused_before_any_change() {
     site.expect_refusal("apply", "a node cannot advertise a DNS name")
         .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_small_mtu_is_a_warning_until_all_hosts_have_the_setting_of_the_hint() {
+    let mut site = attached(&["192.168.7"], false);
+    site.on("m1", "echo 1000 >/sys/class/net/eth1/mtu").await;
+    site.on("w1", "echo 1280 >/sys/class/net/eth0/mtu").await;
+
+    let warned = site.expect("plan", 3).await.stderr;
+    let setting = warned
+        .split('`')
+        .find(|part| part.starts_with("default-network-opts"));
+    let keys: &str = format!("mcrConfig: {{{}}}", setting.unwrap()).leak();
+    site.hosts.insert("w1", keys);
+    site.expect("plan --fail-on-warning", 1).await;
+    site.hosts.insert("m1", keys);
+    site.expect("apply --fail-on-warning", 0).await;
+
+    assert_has(&warned, "`eth0` of w1 has an MTU of 1280");
+    site.on(
+        "m1",
+        r#"grep -q 'driver.mtu": *"1280"' /etc/docker/daemon.json"#,
+    )
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_mtu_is_no_warning_without_new_nodes() {
+    let site = crate::plain_swarm::installed(&["m1", "w1"], &[]).await;
+    site.on("w1", "echo 1280 >/sys/class/net/eth0/mtu").await;
+
+    site.expect("plan --fail-on-warning", 0).await;
+}

@@ -73,6 +73,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
         network: Network {
             localhost_resolves: part("localhost").status == 0,
             addresses: network::addresses(part("network").good()),
+            small_mtus: network::mtus(part("small-mtus").good()),
             listening: ports(&part("ports")),
             firewall: firewall(&part("network-services")),
             manages_pod_interfaces: part("network-services")

@@ -1,5 +1,6 @@
 //! Parses the addresses of a host, and selects its internal address.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use crate::facts::parse::part::ParseContext;
@@ -24,6 +25,15 @@ pub(crate) fn addresses(lines: &[String]) -> Vec<InterfaceAddress> {
             })
         })
         .collect()
+}
+
+/// Parses lines such as `wg0 1420`.
+pub(super) fn mtus(lines: &[String]) -> BTreeMap<String, u32> {
+    let parse = |line: &String| {
+        let (interface, mtu) = line.split_once(' ')?;
+        Some((interface.to_owned(), mtu.parse().ok()?))
+    };
+    lines.iter().filter_map(parse).collect()
 }
 
 /// Selects the private interface and the internal address.
