@@ -94,6 +94,7 @@ checks! {
     EngineService "engine-service" Required Run "a file affects the start of the engine in a way that launchpad cannot evaluate, or has a line that systemd ignores"
     EngineOptions "engine-options" Skippable Run "the new engine lacks a setting, a flag or a storage option in use"
     EngineApi "engine-api" Required Run "services use the socket of an engine that will reject old API clients"
+    EncryptedOverlays "encrypted-overlays" Required Run "nodes have engines between which encrypted overlay networks pass no traffic"
     EngineNetwork "engine-network" Required Run "a network of the engine would cover a host, or the address that launchpad connects from"
     StorageDriver "storage-driver" Skippable Run "the new engine lacks the storage driver in use"
     DataRoot "data-root" Required Run "the hosts differ in `data-root`"

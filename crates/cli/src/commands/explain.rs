@@ -186,7 +186,9 @@ fn guide(check: CheckId) -> &'static str {
         AddressPool | SwarmFlags => "install.md#networks-of-the-swarm",
         PodNetwork | InstallSettings => "configuration.md#settings-that-only-an-install-reads",
         MkeState | OtherMkeRelease | MkeLeftovers | UnfinishedRestore => "recovery.md#restore-mke",
-        MkeHealth | MkeNodeReady | VersionSkew | MissingReplicas => "troubleshooting.md#status",
+        MkeHealth | MkeNodeReady | VersionSkew | MissingReplicas | EncryptedOverlays => {
+            "troubleshooting.md#status"
+        }
         Mke4 => "mke4.md#after-the-migration",
         MkeSettings => "mke.md#change-a-setting",
         Etcd => "mke.md#check-etcd",

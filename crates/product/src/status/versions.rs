@@ -45,6 +45,7 @@ pub(super) fn check(
     ];
     beyond_channel(hosts, problems);
     awaiting_restart(hosts, problems);
+    split_encryption(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
     let (mut all, unlisted) = (BTreeMap::new(), unlisted_nodes(hosts));
     for (key, name, installed, wanted) in products {
@@ -113,6 +114,60 @@ fn awaiting_restart(hosts: &Hosts, problems: &mut Problems<'_>) {
                 .command_line(Suggest::Roll { only, options });
             let hint = format!("to start the installed version, run `{roll}`");
             problems.push(CheckId::EngineOutdated.warning(id, &message, hint));
+        }
+    }
+}
+
+/// Warns if the nodes identify the keys of encrypted overlay networks in different ways. Their tasks
+/// stay up, but cannot reach each other.
+fn split_encryption(hosts: &Hosts, problems: &mut Problems<'_>) {
+    let example = |wanted: bool| {
+        let nodes = hosts.cluster.nodes.values().filter(|node| !node.is_down());
+        // Windows has no encrypted overlay networks.
+        let mut nodes = nodes.filter(|node| node.platform.os != "windows");
+        nodes.find(|node| has_other_ipsec_ids(&node.engine_version) == Some(wanted))
+    };
+    if let Some((odd, usual)) = example(true).zip(example(false)) {
+        let message = format!(
+            "encrypted overlay networks pass no traffic between the engines {} (as on {}) and {} \
+             (as on {})",
+            odd.engine_version, odd.hostname, usual.engine_version, usual.hostname
+        );
+        let hint = "if you have such networks, upgrade the engines 28.2.2 and 29.0.0 to 29.2.0 to \
+                    29.2.1 or newer";
+        problems.push(CheckId::EncryptedOverlays.warning(None, message, hint));
+    }
+}
+
+/// Returns whether an engine derives other IPsec identifiers than most releases (moby#51798), or
+/// `None` if that is not known.
+fn has_other_ipsec_ids(version: &str) -> Option<bool> {
+    let version = Version::parse(version).ok()?;
+    match (version.major(), version.minor(), version.patch()) {
+        (28, 2, 2) | (29, 0 | 1, _) | (29, 2, 0) => Some(true),
+        // The fix was ported to 25.0, so some of its later releases have the fault, too.
+        (25, 0, 13..) => None,
+        _ => Some(false),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_faulty_engines_have_other_ipsec_ids() {
+        for (expected, versions) in [
+            (Some(true), &["28.2.2", "29.0.0", "29.1.3", "29.2.0"][..]),
+            (
+                Some(false),
+                &["20.10.24+dfsg1", "28.2.1", "28.5.2", "29.2.1", "29.7.2"],
+            ),
+            (None, &["25.0.14", "", "dev"]),
+        ] {
+            for version in versions {
+                assert_eq!(has_other_ipsec_ids(version), expected, "{version}");
+            }
         }
     }
 }

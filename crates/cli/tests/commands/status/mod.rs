@@ -5,4 +5,5 @@ mod diagnosis;
 mod external_ca;
 mod health;
 mod monitor;
+mod patching;
 mod services;
