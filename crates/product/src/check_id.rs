@@ -49,6 +49,7 @@ checks! {
     HostName "host-name" Skippable Run "Kubernetes does not accept the host name"
     DuplicateHost "duplicate-host" Required Run "hosts share a name or an internal address"
     ClockSkew "clock-skew" Skippable Changes "the clocks of the hosts differ by more than 5 s"
+    RebootNeeded "reboot-needed" Required Run "a host has updates that take effect only after a reboot"
     Memory "memory" Required Run "the host has less memory than MKE needs"
     DiskSpace "disk-space" Skippable Run "the host has too little free disk space"
     PortInUse "port-in-use" Skippable Run "another program listens on a port of the swarm, MKE or MSR"

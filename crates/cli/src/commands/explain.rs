@@ -200,7 +200,7 @@ fn guide(check: CheckId) -> &'static str {
         MsrLost | ReplicasLost => "recovery.md#restore-msr",
         BackupReused => "backups.md#backups-before-upgrades",
         EmptyInstall | EarlierBackups => "recovery.md#restore-after-a-fresh-install",
-        MixedSystems | Reboot | ScheduledShutdown | EngineChannel | EngineMajor => {
+        MixedSystems | Reboot | RebootNeeded | ScheduledShutdown | EngineChannel | EngineMajor => {
             "upgrade.md#patch-and-reboot-hosts"
         }
         OtherRun => "troubleshooting.md#the-cluster-is-locked",

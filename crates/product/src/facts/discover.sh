@@ -7,8 +7,8 @@
 # $4 where the engine keeps its data; /var/lib/docker unless told
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
-# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the internal certificates
-#    and IP forwarding.
+# $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the internal certificates,
+#    IP forwarding, and the signs of a pending reboot.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 # $8 paths of `files`, one on each line
 #
@@ -215,6 +215,14 @@ if [ -n "$all" ]; then
     fi
   done
   [ -z "$text" ] || say k0s 0
+  if [ -n "$brief" ]; then
+    # The flags of apt and zypper, and the installed kernels. Debian often writes no flag.
+    text=
+    for place in /run/reboot-required /run/reboot-needed /boot/vmlinu[xz]-* /boot/Image-*; do
+      [ ! -f "$place" ] || text=$text${text:+$nl}$place
+    done
+    say reboot-signs 0
+  fi
 fi
 text=$(command -v dockerd)
 say dockerd $?

@@ -25,6 +25,9 @@ pub struct System {
     /// As printed by `uname -m`.
     pub architecture: String,
     pub kernel: String,
+    /// The files in `/run` that ask for a reboot, and the kernels in `/boot`. Only `status` asks.
+    #[serde(skip)]
+    pub reboot_signs: Vec<String>,
     /// The short host name.
     pub hostname: String,
     pub fqdn: Option<String>,

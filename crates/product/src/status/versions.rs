@@ -1,5 +1,5 @@
-//! Reports hosts that run older versions than others, and versions that differ from the
-//! configuration.
+//! Reports hosts that run older versions than others or than they have installed, and versions that
+//! differ from the configuration.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -45,6 +45,7 @@ pub(super) fn check(
     ];
     beyond_channel(hosts, problems);
     awaiting_restart(hosts, problems);
+    awaiting_reboot(hosts, problems);
     split_encryption(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
     let (mut all, unlisted) = (BTreeMap::new(), unlisted_nodes(hosts));
@@ -118,6 +119,45 @@ fn awaiting_restart(hosts: &Hosts, problems: &mut Problems<'_>) {
     }
 }
 
+/// Warns about hosts that ask for a reboot, or that run an older kernel than they have.
+fn awaiting_reboot(hosts: &Hosts, problems: &mut Problems<'_>) {
+    for (id, facts) in hosts.facts() {
+        if let Some(reason) = reboot_reason(&facts.system.reboot_signs, &facts.system.kernel) {
+            let roll = hosts.run.config.command_line(Suggest::Roll {
+                only: &[hosts.run.name(id)],
+                options: &["--reboot".to_owned()],
+            });
+            let message = format!("the host needs a reboot: {reason}");
+            let hint = format!("run `{roll}`. If that changes nothing, check the boot loader");
+            problems.push(CheckId::RebootNeeded.warning(id, message, hint));
+        }
+    }
+}
+
+fn reboot_reason(signs: &[String], running: &str) -> Option<String> {
+    let kernels = signs.iter().filter_map(|path| {
+        let (_, version) = path.strip_prefix("/boot/")?.split_once('-')?;
+        Some(version)
+    });
+    let own = kernel_numbers(running);
+    let newest = kernels.max_by_key(|version| kernel_numbers(version));
+    if let Some(newest) = newest.filter(|it| !own.is_empty() && kernel_numbers(it) > own) {
+        return Some(format!(
+            "the kernel {newest} is installed, but {running} runs"
+        ));
+    }
+    let flag = signs.iter().find(|path| path.starts_with("/run/"))?;
+    Some(format!("`{flag}` exists"))
+}
+
+/// Returns the numbers of a kernel release before its first letter. What follows is the flavour or
+/// the distribution, which says nothing about its age.
+fn kernel_numbers(release: &str) -> Vec<u64> {
+    let mut parts = release.split(|c: char| !c.is_ascii_digit() && !".-".contains(c));
+    let numbers = parts.next().unwrap_or_default().split(['.', '-']);
+    numbers.map_while(|number| number.parse().ok()).collect()
+}
+
 /// Warns if the nodes identify the keys of encrypted overlay networks in different ways. Their tasks
 /// stay up, but cannot reach each other.
 fn split_encryption(hosts: &Hosts, problems: &mut Problems<'_>) {
@@ -154,6 +194,32 @@ fn has_other_ipsec_ids(version: &str) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_newer_kernel_needs_a_reboot() {
+        for (running, installed, is_needed) in [
+            ("6.1.0-9-amd64", "6.1.0-28-amd64", true),
+            ("6.1.0-28-amd64", "6.1.0-9-amd64", false),
+            ("6.12.43+deb13-amd64", "6.12.48+deb13-amd64", true),
+            ("6.6.51+rpt-rpi-v8", "6.6.51+rpt-rpi-2712", false),
+            (
+                "5.14.0-427.13.1.el9_4.x86_64",
+                "5.14.0-427.16.1.el9_4.x86_64",
+                true,
+            ),
+            ("5.14.0-427.13.1.el9_4.x86_64", "0-rescue-9f2c", false),
+            ("6.6.58-0-lts", "lts", false),
+            ("", "6.1.0-28-amd64", false),
+        ] {
+            let signs = [running, installed].map(|version| format!("/boot/vmlinuz-{version}"));
+
+            assert_eq!(
+                reboot_reason(&signs, running).is_some(),
+                is_needed,
+                "{installed}"
+            );
+        }
+    }
 
     #[test]
     fn only_the_faulty_engines_have_other_ipsec_ids() {

@@ -67,6 +67,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
             machine: machine(&part("machine"), places.first()),
             places,
             containerd_users,
+            reboot_signs: part("reboot-signs").good().to_vec(),
             k0s_unit: part("k0s").good().first().cloned(),
             ..System::default()
         },
