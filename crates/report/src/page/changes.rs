@@ -74,7 +74,10 @@ fn executed(history: &History) -> String {
     let mut seen = BTreeSet::new();
     parts.retain(|part| seen.insert(part.clone()));
     // A step also fails if its change has taken effect, and has then broken a workload.
-    let attempted = commands_and_values(&attempted).chain(attempted_losses(history));
+    let reboots = steps(&attempted).filter(|step| step.disruption == Disruption::Reboot);
+    let reboots = reboots.map(|step| format!("reboot of {}", step.host));
+    let attempted = commands_and_values(&attempted).chain(reboots);
+    let attempted = attempted.chain(attempted_losses(history));
     let attempted = attempted.filter(|part| seen.insert(part.clone()));
     parts.extend(attempted.map(|part| format!("{part} (attempted)")));
     let upgrades = steps(&reverted).filter(|step| step.kind == StepKind::Upgrade);

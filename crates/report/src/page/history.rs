@@ -668,12 +668,9 @@ pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
     // Other targets have a name, too, such as a replica. The executing host stands for those.
     let of_node = [LossKind::Manager, LossKind::ManagerRole, LossKind::Worker];
     let is_node = step.losses.iter().any(|loss| of_node.contains(&loss.kind));
-    let first = step
-        .node_name
-        .as_ref()
-        .filter(|_| is_node)
-        .unwrap_or(&step.host);
-    std::iter::once(first).chain(&step.also).map(String::as_str)
+    let removed = step.node_name.as_deref().filter(|_| is_node);
+    let hosts = step.affected_hosts();
+    hosts.map(move |host| removed.filter(|_| host == step.host).unwrap_or(host))
 }
 
 /// Drops the bulky parts of a step. A change that is only a name, such as `drain`, is kept.
