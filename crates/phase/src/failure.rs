@@ -20,7 +20,7 @@ pub struct Failure {
     /// Id of the phase, filled in by the manager.
     pub phase: Option<String>,
     /// The remote command that failed.
-    pub command: Option<FailedCommand>,
+    pub command: Option<Box<FailedCommand>>,
     /// A suggested next step for the user.
     pub hint: Option<String>,
     /// The id of the check that failed, if the failure comes from a check.
@@ -133,7 +133,7 @@ impl Failure {
 
     #[must_use]
     pub fn command(mut self, command: FailedCommand) -> Self {
-        self.command = Some(command);
+        self.command = Some(Box::new(command));
         self
     }
 
