@@ -113,6 +113,10 @@ pub enum Stream {
 /// An event of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "events are streamed, and consumers match on the fields of a step"
+)]
 pub enum Event {
     /// The first event.
     RunStarted {
