@@ -100,7 +100,8 @@ async fn a_container_on_an_undrained_host_needs_the_file_system_behind_its_link(
     let site = site().await;
     site.on(
         "m1",
-        "ln -s /mnt/shared /files && docker run -d --name files --restart always -v /files:/data nginx",
+        "ln -s /mnt/shared /files
+         docker run -d --name files --restart always -v /files:/data nginx",
     )
     .await;
 
