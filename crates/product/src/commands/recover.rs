@@ -22,6 +22,7 @@ use crate::recovery::inspect_raft::InspectRaft;
 use crate::recovery::rejoin_managers::{LeaveOldSwarm, RejoinManagers};
 use crate::recovery::validate_recovery::ValidateRecovery;
 use crate::recovery::wait_for_mke::WaitForMke;
+use crate::recovery::wait_for_services::WaitForServices;
 use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::run::connect::Connecting;
@@ -87,6 +88,7 @@ fn list(rejoin: List) -> List {
     let mut list: List = vec![(Stack::Swarm, Box::new(ForceNewSwarm))];
     list.extend(rejoin);
     list.push((Stack::Swarm, Box::new(WaitForWorkers)));
+    list.push((Stack::Swarm, Box::new(WaitForServices)));
     list.push((Stack::Mke, Box::new(WaitForMke)));
     list
 }

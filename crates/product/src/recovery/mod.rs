@@ -11,4 +11,5 @@ pub(crate) mod rejoin_managers;
 pub(crate) mod validate_recovery;
 mod wait;
 pub(crate) mod wait_for_mke;
+pub(crate) mod wait_for_services;
 pub(crate) mod wait_for_workers;

@@ -10,7 +10,7 @@ use crate::facts::Facts;
 use crate::run::ClusterDomain;
 
 /// The plan states this limit.
-const TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Polls the facts of a host for up to 5 minutes, until `problem` returns `None`. The caller decides
 /// with fresh facts what a timeout means.
@@ -27,6 +27,15 @@ pub(super) async fn wait_at_most(
     let wait = poll_facts(cx, id, what, TIMEOUT, |facts| {
         ready(Ok(problem(&facts).map_or(Polled::Done(()), Polled::NotYet)))
     });
+    at_most(cx, what, wait).await
+}
+
+/// Awaits `wait`, and ignores its timeout.
+pub(super) async fn at_most(
+    cx: &Context<ClusterDomain>,
+    what: &str,
+    wait: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
     tokio::select! {
         // A failed query says nothing about the condition, so it must not pass for a timeout.
         waited = wait => waited.err().filter(Failure::is_permanent).map_or(Ok(()), Err),

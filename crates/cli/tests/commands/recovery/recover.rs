@@ -74,6 +74,28 @@ async fn waits_until_the_workers_have_found_the_survivor() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn waits_for_the_services_that_can_return_and_names_the_others() {
+    let site = crate::plain_swarm::installed(&["m1", "m2", "m3"], &[]).await;
+    let create = "docker service create --quiet --health-cmd true --health-interval 40s";
+    for flags in [
+        "--name web --replicas 3",
+        "--name agent --mode global",
+        "--name db --constraint node.hostname==m2",
+    ] {
+        site.on("m1", &format!("{create} {flags} nginx")).await;
+    }
+    lose(&site, &["m2", "m3"]).await;
+    let started = site.fleet.elapsed();
+
+    let ran = site.expect(RECOVER, 0).await;
+
+    let on_survivor = "docker ps --filter name=web --format '{{.Status}}' | grep -c '(healthy)'";
+    site.on("m1", &format!("test $({on_survivor}) = 3")).await;
+    assert_has(&ran.stderr, "services lack replicas: db (0/1) [");
+    assert!(site.fleet.elapsed() - started < Duration::from_secs(200));
+}
+
+#[tokio::test(start_paused = true)]
 async fn names_a_worker_that_does_not_reconnect_and_ignores_one_that_is_off() {
     let site = with_many_workers().await;
     lose(&site, &["w1"]).await;
