@@ -54,7 +54,8 @@ pub(crate) static HOST: Block = Block {
             "privateInterface",
             Kind::LongText,
             "interface for traffic between nodes. By default, that of the first route to a private \
-             network, or else of the default route",
+             network, or else of the default route. A plain swarm prefers the network that its \
+             hosts share",
         )
         .otherwise("detected")
         .example("ens5"),

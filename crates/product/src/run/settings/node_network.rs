@@ -1,7 +1,7 @@
 //! Chooses one network for the new nodes of a plain swarm. A node keeps its address for good, and a
 //! host that guesses alone takes its default route, which is often public.
 //!
-//! The choice rests on the first facts of each host in a run, so that it stays as the plan shows it.
+//! The choice rests on the first facts of each host in a run, so it stays as the plan shows it.
 //! Clusters with MKE keep the choice of the Go Launchpad.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +57,7 @@ struct State {
     choice: Option<Choice>,
 }
 
-/// Notes the networks of a host. If it is a node, its internal address is the one it has joined with.
+/// Notes the networks of a host. If it is a node, its internal address is that of the node.
 pub(crate) fn record(run: &Run, id: HostId, facts: &mut Facts) {
     if run.has(Stack::Mke) {
         return;
