@@ -58,7 +58,7 @@ pub(crate) fn doubtful_address(hosts: &Hosts) -> Option<Finding> {
     } else {
         return None;
     };
-    let hint = "set `privateInterface` in `spec.hostDefaults` to the interface that the swarm \
+    let hint = "set `privateInterface` in `spec.hostDefaults.all` to the interface that the swarm \
                 should use. A node cannot change its address later";
     Some(CheckId::SwarmAddress.warning(None, message, hint))
 }
@@ -95,7 +95,7 @@ pub(crate) fn small_mtu(hosts: &Hosts) -> Option<Finding> {
         ),
         format!(
             "add `{NETWORK_OPTIONS}: {{overlay: {{{MTU_OPTION}: \"{mtu}\"}}}}` to \
-             `spec.hostDefaults.mcrConfig`. That needs engine 24 or newer"
+             `spec.hostDefaults.all.mcrConfig`. That needs engine 24 or newer"
         ),
     ))
 }
