@@ -43,6 +43,7 @@ pub use diagnostics::code::{Code, Example, Page, Severity, UnknownCode};
 pub use diagnostics::diagnostic::{Diagnostic, Diagnostics, Snippet};
 pub use diagnostics::secret::{without_line_end, without_password};
 pub use diagnostics::secret_values::{has_token, secrets_in_command};
+pub use diagnostics::shell_words::program_name;
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint, WinRmEndpoint, WinRmTls};
 pub use load::{Loaded, load, load_for, migrated};
 pub use migration::{Migrated, Note};

@@ -1,6 +1,6 @@
 //! Finds secrets inside other values: in hooks, labels, flags and cloud configurations.
 
-use crate::diagnostics::secret;
+use crate::diagnostics::{command_passwords, secret};
 
 /// Minimum length of a secret that is detected by a name. Shorter values, as in `USE_AUTH: yes`, are
 /// not secrets.
@@ -20,11 +20,8 @@ const ENDINGS: &[&str] = &[
     "bearer",
 ];
 
-/// Commands for which `-p` gives a password. Elsewhere, it is a port or means "parents".
-const PASSWORD_PROGRAMS: &[&str] = &[" login", "sshpass", "mysql", "mariadb"];
-
-/// Commands that read a password from their standard input.
-const PASSWORD_READERS: &[&str] = &["--password-stdin", "passwd", "sudo -S"];
+/// The [`ENDINGS`] whose value may also be the path of a file or a directory.
+const MAY_NAME_FILE: &[&str] = &["pwd", "secret", "token", "key"];
 
 /// The last words of the names of variables and labels that hold a secret.
 const LAST_WORDS: &[&str] = &[
@@ -67,15 +64,26 @@ pub fn has_token(text: &str, public: &str) -> bool {
         })
 }
 
+/// Replaces `secrets` in a text. Overlapping ones are replaced together, so that no part remains.
+pub(crate) fn redact<'s>(text: &str, secrets: impl IntoIterator<Item = &'s str>) -> String {
+    let secrets = secrets.into_iter().filter(|secret| !secret.is_empty());
+    let mut found: Vec<_> = secrets.flat_map(|it| text.match_indices(it)).collect();
+    found.sort_unstable();
+    let (mut shown, mut end) = (String::new(), 0);
+    for (start, value) in found {
+        if start >= end {
+            shown.extend([&text[end..start], secret::REDACTED]);
+        }
+        end = end.max(start + value.len());
+    }
+    shown + &text[end..]
+}
+
 /// Returns the secrets in a command or a label: passwords in URLs, and values as in `token=…`,
 /// `--password …` or `"secret": "…"`.
 pub(crate) fn in_text(text: &str) -> Vec<&str> {
-    let mut found = assigned(text, ends_word);
-    if text.contains(' ') {
-        found.extend(after_short_flag(text));
-        let others = http_credentials(text).into_iter().chain(piped(text));
-        found.extend(others.filter(|value| is_literal(value)));
-    }
+    let mut found = in_arguments(text);
+    found.extend(authorizations(text));
     if text.contains("://") {
         found.extend(secret::passwords(text));
     }
@@ -83,12 +91,30 @@ pub(crate) fn in_text(text: &str) -> Vec<&str> {
     found
 }
 
+/// Returns the secrets that are recognised by a name, or by the program that gets them.
+fn in_arguments(text: &str) -> Vec<&str> {
+    let mut found = assigned(text, Syntax::Shell);
+    if text.contains(' ') {
+        let passwords = command_passwords::in_script(text).into_iter();
+        found.extend(passwords.filter(|value| value.len() >= MIN_LENGTH));
+    }
+    found
+}
+
 /// Returns the secrets in a program and its arguments, such as the command of `exec`.
 pub fn secrets_in_command(words: &[String]) -> Vec<String> {
     // One argument may be a whole script or header, or only the value of the flag before it.
     let within = words.iter().flat_map(|word| in_text(word));
-    let line: String = words.iter().map(|word| as_one_word(word)).collect();
-    let across = in_text(&line).into_iter().map(restore_punctuation);
+    let is_script = |index: usize| {
+        let flag = words[..index].last().filter(|flag| !flag.starts_with("--"));
+        words[index].contains(' ')
+            && flag.is_some_and(|it| it.starts_with('-') && it.ends_with('c'))
+    };
+    let values = words.iter().enumerate().filter(|(at, _)| !is_script(*at));
+    let line: String = values.map(|(_, word)| as_one_word(word)).collect();
+    let across = in_arguments(&line).into_iter().map(restore_punctuation);
+    // A stand-in is longer than its character.
+    let across = across.filter(|value| value.len() >= MIN_LENGTH);
     let mut found = Vec::from_iter(within.map(str::to_owned).chain(across));
     found.retain(|value| !value.contains(secret::REDACTED));
     found.sort_unstable();
@@ -97,119 +123,45 @@ pub fn secrets_in_command(words: &[String]) -> Vec<String> {
 }
 
 /// Characters that would end or expand a word in a script, but are literal in an argument.
-const PUNCTUATION: [char; 8] = ['"', '\'', '&', ';', ',', '|', '$', '`'];
+const PUNCTUATION: &str = "\"'&;,|$`\\()<> \t\r\n";
 
 /// The start of the private-use characters that stand in for [`PUNCTUATION`].
 const STAND_INS: u32 = 0xf_0000;
 
-/// Formats an argument, after a space, so that [`in_text`] reads it as one word. Shell quoting would
-/// not do: it hides the flag in `'-pa&b'`, and splits a value that contains quotes.
+/// Formats an argument, after a space, so that it is read as one word. Shell quoting would not do,
+/// because it changes the spelling of a value that contains quotes.
 fn as_one_word(word: &str) -> String {
-    if word.contains(char::is_whitespace) {
-        let quote = if word.contains('\'') { '"' } else { '\'' };
-        return format!(" {quote}{word}{quote}");
-    }
     let stand_in =
-        |c: char| char::from_u32(STAND_INS + u32::from(c)).filter(|_| PUNCTUATION.contains(&c));
+        |c: char| char::from_u32(STAND_INS + u32::from(c)).filter(|_| PUNCTUATION.contains(c));
     let chars = word.chars().map(|c| stand_in(c).unwrap_or(c));
     format!(" {}", String::from_iter(chars))
 }
 
 fn restore_punctuation(value: &str) -> String {
     let original = |c: char| {
-        char::from_u32(u32::from(c).checked_sub(STAND_INS)?).filter(|c| PUNCTUATION.contains(c))
+        char::from_u32(u32::from(c).checked_sub(STAND_INS)?).filter(|c| PUNCTUATION.contains(*c))
     };
-    value.chars().map(|c| original(c).unwrap_or(c)).collect()
+    let restored: String = value.chars().map(|c| original(c).unwrap_or(c)).collect();
+    restored.trim().to_owned()
 }
 
-fn ends_word(c: char) -> bool {
-    c.is_whitespace() || "\"'&;,".contains(c)
-}
-
-/// Returns the value of the first `-p` after each of [`PASSWORD_PROGRAMS`].
-fn after_short_flag(text: &str) -> impl Iterator<Item = &str> {
-    let programs = PASSWORD_PROGRAMS.iter();
-    let calls = programs.flat_map(|program| text.split(program).skip(1));
-    let values = calls.filter_map(|rest| {
-        let (before, value) = rest.split_once(" -p")?;
-        let is_same_command = !before.contains(['\n', ';', '|', '&']);
-        is_same_command.then(|| unquoted(value.trim_start_matches([' ', '=']), ends_word))
-    });
-    let is_port = |value: &str| value.contains(':') && !value.contains(char::is_alphabetic);
-    values.filter(move |value| is_literal(value) && !is_port(value))
-}
-
-/// Returns the passwords of `curl --user name:password`, and the values of `Authorization` headers.
-fn http_credentials(text: &str) -> Vec<&str> {
+/// Returns the values of `Authorization` headers.
+fn authorizations(text: &str) -> Vec<&str> {
     let low = text.to_ascii_lowercase();
-    let after =
-        |(at, start): (usize, &str)| text[at + start.len()..].trim_start_matches([' ', '=']);
-    // For other programs, such as `docker run`, the same flags give a user and a group.
-    let is_of_curl = |(at, _): &(usize, &str)| {
-        let command = low[..*at].rsplit([';', '|']).next();
-        command
-            .and_then(|it| it.rsplit("&&").next())
-            .is_some_and(|it| it.contains("curl"))
-    };
-    let flags = [" -u", " --user", " --proxy-user"].into_iter();
-    let users = flags
-        .flat_map(|flag| low.match_indices(flag))
-        .filter(is_of_curl);
-    let passwords = users.filter_map(|flag| unquoted(after(flag), ends_word).split_once(':'));
-    let headers = low.match_indices("authorization:").filter_map(|header| {
-        let value = after(header).split(['"', '\'', '\n']).next()?;
-        value.split(' ').take(2).last()
-    });
-    passwords
-        .map(|(_, password)| password)
-        .chain(headers)
-        .collect()
-}
-
-/// Returns the passwords that `echo`, `printf` or `<<<` pass to one of [`PASSWORD_READERS`].
-fn piped(text: &str) -> impl Iterator<Item = &str> {
-    let sources = [""].into_iter().chain(text.split('|'));
-    sources.zip(text.split('|')).filter_map(|(source, reader)| {
-        let command = reader
-            .split([';', '&', '\n'])
-            .next()?
-            .replace("/etc/passwd", "");
-        PASSWORD_READERS
-            .iter()
-            .find(|name| command.contains(**name))?;
-        let value = match reader.split_once("<<<") {
-            Some((_, input)) => unquoted(input.trim_start(), ends_word),
-            None => last_word(
-                source
-                    .rsplit_once("echo ")
-                    .or(source.rsplit_once("printf "))?
-                    .1,
-            )?,
-        };
-        let account = value
-            .split_once(':')
-            .filter(|_| command.contains("chpasswd"));
-        Some(account.map_or(value, |(_, password)| password))
-    })
-}
-
-/// Returns the last word of a command, without its quotes.
-fn last_word(command: &str) -> Option<&str> {
-    let command = command.trim_end();
-    match command.chars().next_back()? {
-        quote @ ('"' | '\'') => command.rsplit(quote).nth(1),
-        _ => command.rsplit(' ').next(),
-    }
-}
-
-/// Returns whether a value may be a secret. Paths, flags and shell expansions only refer to one.
-fn is_literal(value: &str) -> bool {
-    value.len() >= MIN_LENGTH && !value.starts_with(['/', '~', '.', '-', '$', '`'])
+    let headers = low
+        .match_indices("authorization:")
+        .filter_map(|(at, name)| {
+            let after = text[at + name.len()..].trim_start_matches(' ');
+            let value = after.split(['"', '\'', '\n']).next()?;
+            value.split(' ').take(2).last()
+        });
+    let is_literal = |value: &&str| value.len() >= MIN_LENGTH && !value.starts_with(['$', '`']);
+    headers.filter(is_literal).collect()
 }
 
 /// Like [`in_text`], for a file in JSON, INI or TOML, where an unquoted value ends with its line.
 pub(crate) fn in_file(text: &str) -> Vec<&str> {
-    let mut found = assigned(text, |c| c == '\n');
+    let mut found = assigned(text, Syntax::File);
     found.extend(
         text.lines()
             .filter(|line| line.contains("://"))
@@ -218,7 +170,13 @@ pub(crate) fn in_file(text: &str) -> Vec<&str> {
     found
 }
 
-fn assigned(text: &str, ends_value: fn(char) -> bool) -> Vec<&str> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Shell,
+    File,
+}
+
+fn assigned(text: &str, syntax: Syntax) -> Vec<&str> {
     if !text.contains(['=', ':', ' ']) {
         return Vec::new();
     }
@@ -233,30 +191,148 @@ fn assigned(text: &str, ends_value: fn(char) -> bool) -> Vec<&str> {
         if ending == "pass" && word.ends_with("by") {
             return None;
         }
+        let is_flag = word.starts_with('-') && !word.contains('=');
         let takes_next_word = word.starts_with('-') || ending == "bearer";
-        let value = match after.trim_start_matches(' ').strip_prefix(['=', ':']) {
+        let assignment = after.trim_start_matches(' ').strip_prefix(['=', ':']);
+        // In `--password :abc`, the colon is a part of the value.
+        let is_next_word =
+            |value: &str| is_flag && after.starts_with(' ') && !value.starts_with(' ');
+        let written = match assignment.filter(|value| !is_next_word(value)) {
             Some(value) => value,
             None => after.strip_prefix(' ').filter(|_| takes_next_word)?,
         };
-        Some(unquoted(value.trim_start_matches(' '), ends_value))
+        let written = written.trim_start_matches(' ');
+        let ends = |c: char| match syntax {
+            // A comma separates the items in `url=…,token=…`.
+            Syntax::Shell => c.is_whitespace() || "\"'&;".contains(c) || c == ',' && !is_flag,
+            Syntax::File => c == '\n',
+        };
+        let value = unquoted(written, ends);
+        let is_reference = match syntax {
+            Syntax::Shell => !written.starts_with('\'') && value.starts_with(['$', '`']),
+            Syntax::File => value.starts_with("${") || value.starts_with("$("),
+        };
+        let is_file = MAY_NAME_FILE.contains(&ending) && is_path(value);
+        (!is_reference && !is_file && !is_long_flag(value)).then_some(value)
     };
     let values = names.filter_map(value);
-    values.filter(|value| is_literal(value)).collect()
+    values.filter(|value| value.len() >= MIN_LENGTH).collect()
+}
+
+/// Returns whether a value is a path, and not a generated secret that starts like one.
+fn is_path(value: &str) -> bool {
+    let rest = value.trim_start_matches(['.', '~']).strip_prefix('/');
+    let is_random = value.contains(char::is_uppercase) && value.contains(char::is_numeric);
+    rest.is_some_and(|rest| rest.contains(['/', '.'])) && !is_random && !has_token(value, "")
+}
+
+fn is_long_flag(value: &str) -> bool {
+    let name = value.split('=').next().and_then(|it| it.strip_prefix("--"));
+    name.is_some_and(|name| name.chars().all(|c| c.is_ascii_lowercase() || c == '-'))
 }
 
 /// Returns the value at the start of `text`, without its quotes.
-fn unquoted(text: &str, ends_value: fn(char) -> bool) -> &str {
+fn unquoted(text: &str, ends_value: impl Fn(char) -> bool) -> &str {
     let Some(quote) = text.chars().next().filter(|c| matches!(c, '"' | '\'')) else {
         return text.split(ends_value).next().unwrap_or_default().trim_end();
     };
     let inner = &text[1..];
-    let mut ends = inner.match_indices(quote).map(|(at, _)| &inner[..at]);
-    ends.find(|value| !value.ends_with('\\')).unwrap_or(inner)
+    let mut ends = inner.match_indices(quote).map(|(at, _)| inner.split_at(at));
+    // A shell spells an apostrophe within single quotes as `'\''`.
+    let is_end = |(value, rest): &(&str, &str)| {
+        !value.ends_with('\\') && !value.ends_with(r"'\'") && !rest.starts_with(r"'\''")
+    };
+    ends.find(is_end).map_or(inner, |(value, _)| value)
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
     use super::*;
+
+    /// The forms that the manual promises. `§` is the password.
+    const FORMS: &[&str] = &[
+        "curl -u ci:§ https://host/",
+        "curl -fsSu ci:§ https://host/",
+        "curl -sSLuci:§ https://host/",
+        "/usr/bin/curl -o file --user ci:§ https://host/",
+        "curl -sU ci:§ --proxy-user=ci:§ https://host/",
+        "docker login -u ci -p § registry",
+        "docker login -p§ registry",
+        "docker login --password § registry",
+        "docker login --password=§ registry",
+        "sshpass -p § ssh host",
+        "sshpass -vp§ ssh host",
+        "mysql -uroot -p§ shop",
+        "mysqldump -qp§ shop",
+        "docker exec mariadb mariadb -NBp§",
+        "env DB_PASSWORD=§ migrate",
+        "agent enrol --token §",
+    ];
+    /// The forms that need a shell.
+    const SCRIPTS: &[&str] = &[
+        "echo § | docker login -u ci --password-stdin",
+        "true || echo -n §|sudo docker secret create db -",
+        "printf %s § | base64 -d | docker secret create db -",
+        "printf '%s\\n' § |\n  ssh m1 'docker swarm unlock'",
+        "docker swarm unlock <<< §",
+        "echo ops:§ | chpasswd",
+        "echo § | sudo -kS true",
+        "sum=$(curl -fsS \\\n  -u ci:§ https://host/)",
+    ];
+    /// Random characters around a word that a detector may react to. `K9` marks both sides.
+    const PASSWORD: &str =
+        "[!-~]K9[!-~]{0,4}(mysql|sshpass|curl| login -p|echo |mariadb|)[ -~]{0,4}K9x";
+    /// Passwords that a shell reads literally without quotes.
+    const UNQUOTED: &str = "[-/.~+=%@_a-z]K9[a-z]{2}K9";
+    const SYNTAX: &str = r#"(curl|-u|mysql|-p|echo|passwd|key|[ |;&<>()`$'"\\:=\né]){0,24}"#;
+
+    fn masked(text: &str, secrets: Vec<String>) -> String {
+        redact(text, secrets.iter().map(String::as_str))
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            cases: 1000,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn masks_any_password_in_the_arguments_of_a_program(password in PASSWORD) {
+            for form in FORMS {
+                let words: Vec<_> = form.split(' ').map(|it| it.replace('§', &password)).collect();
+
+                let shown = masked(&words.join(" "), secrets_in_command(&words));
+
+                prop_assert!(!shown.contains("K9"), "{words:?}: {shown}");
+            }
+        }
+
+        #[test]
+        fn masks_any_password_in_a_script(password in PASSWORD, plain in UNQUOTED) {
+            let quoted = format!("'{}'", password.replace('\'', r"'\''"));
+            let spellings = [quoted, format!("\"{plain}\""), plain];
+            for (form, spelling) in FORMS.iter().chain(SCRIPTS).flat_map(|form| {
+                spellings.iter().map(move |spelling| (form, spelling))
+            }) {
+                let script = form.replace('§', spelling);
+                let words = ["sh".to_owned(), "-c".to_owned(), script.clone()];
+
+                let shown = masked(&script, secrets_in_command(&words));
+
+                prop_assert!(!shown.contains("K9"), "{script}: {shown}");
+            }
+        }
+
+        #[test]
+        fn accepts_any_text(text in SYNTAX) {
+            prop_assert!(in_text(&text).iter().all(|secret| text.contains(secret)));
+        }
+    }
 
     #[test]
     fn finds_whole_secrets_in_arguments() {
@@ -332,6 +408,15 @@ mod tests {
             ("docker run --name mysql -p 3306:3306 image", &[]),
             ("systemctl stop mysql; mkdir -p backups", &[]),
             ("tool --key /etc/tool.pem --token=$(cat file)", &[]),
+            ("mysql --password --host=database -p -uadmin1", &[]),
+            ("curl -output:file.txt https://host/", &[]),
+            ("echo harmless || docker swarm unlock", &[]),
+            ("echo harmless | docker swarm unlock-key", &[]),
+            ("su -c 'curl -su ci:s3cr3t host' ops", &["s3cr3t"]),
+            (
+                "docker secret create db - <<'END'\ns3cr3t\nEND\nreload",
+                &["s3cr3t"],
+            ),
         ] {
             assert_eq!(in_text(text), secrets, "{text}");
         }

@@ -4,14 +4,12 @@
 //! former secret on a host is unknown, so a value from a host is shown only if nothing suggests a
 //! secret, and a removed value is never shown.
 
-use std::cmp::Reverse;
-
 use secrecy::ExposeSecret as _;
 use serde_json::Value;
 
 use crate::diagnostics::secret::{self, REDACTED, is_secret_text};
 use crate::diagnostics::secret_set::{self, SecretSet};
-use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_text, is_secret_label};
+use crate::diagnostics::secret_values::{MIN_LENGTH, has_token, in_text, is_secret_label, redact};
 use crate::model::config::Config;
 use crate::model::host::Host;
 use crate::text::expression::{expand_with, uses_default};
@@ -90,7 +88,6 @@ impl Config {
         let substituted = all.filter(|(_, scalar)| scalar.written.is_some());
         values.extend(substituted.map(|(_, scalar)| scalar.text.clone()));
         values.retain(|value| value.len() >= MIN_LENGTH);
-        values.sort_by_key(|value| Reverse(value.len()));
         let line = |line: &str| {
             let mut found = in_text(line);
             // The engine may still run with a label that daemon.json no longer has.
@@ -113,7 +110,6 @@ impl Config {
         let added = self.added_secrets.iter().map(|it| it.expose_secret());
         let mut found = known.occurring(text);
         found.extend(added.filter(|secret| secret.len() >= secret_set::MIN_LENGTH));
-        found.sort_by_key(|secret| Reverse(secret.len()));
         redact(text, found)
     }
 }
@@ -271,13 +267,6 @@ pub(super) fn assignment(text: &str) -> Option<(&str, &str)> {
     let is_in_key = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     text.split_once('=')
         .filter(|(key, _)| key.chars().all(is_in_key))
-}
-
-fn redact<'s>(text: &str, secrets: impl IntoIterator<Item = &'s str>) -> String {
-    let found = secrets.into_iter().filter(|secret| text.contains(secret));
-    found.fold(text.to_owned(), |text, secret| {
-        text.replace(secret, REDACTED)
-    })
 }
 
 /// Returns a word without its variables, and without the syntax that marks them as credentials. A
