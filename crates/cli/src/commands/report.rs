@@ -62,15 +62,34 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
 ///
 /// Adds the secrets of the run's own command to `redactor`.
 pub(crate) fn page(path: &Path, redactor: &Redactor) -> Result<(String, u64), CliError> {
-    let unreadable = |source| CliError::Local {
+    let unreadable = |source| unreadable(path, source);
+    let file = File::open(path).map_err(unreadable)?;
+    if file.metadata().map_err(unreadable)?.len() > MAX_EVENTS_SIZE {
+        return Err(too_large(path));
+    }
+    page_of(file, path, redactor)
+}
+
+fn too_large(path: &Path) -> CliError {
+    unreadable(
+        path,
+        io::Error::other("it is larger than the limit of 900 MiB"),
+    )
+}
+
+fn unreadable(path: &Path, source: io::Error) -> CliError {
+    CliError::Local {
         what: format!("cannot read `{}`", path.display()),
         source,
-    };
-    let file = File::open(path).map_err(unreadable)?;
-    let too_large = || unreadable(io::Error::other("it is larger than the limit of 900 MiB"));
-    if file.metadata().map_err(unreadable)?.len() > MAX_EVENTS_SIZE {
-        return Err(too_large());
     }
+}
+
+/// Like [`page`], with `file` in place of the contents of `path`.
+pub(crate) fn page_of(
+    file: impl io::Read,
+    path: &Path,
+    redactor: &Redactor,
+) -> Result<(String, u64), CliError> {
     // Pipes and devices report no size.
     let mut file = BufReader::new(file).take(MAX_EVENTS_SIZE + 1);
     let mut history = History::default();
@@ -79,9 +98,9 @@ pub(crate) fn page(path: &Path, redactor: &Redactor) -> Result<(String, u64), Cl
         secrets.redact(envelope);
         history.apply(envelope);
     });
-    let understood = understood.map_err(unreadable)?;
+    let understood = understood.map_err(|source| unreadable(path, source))?;
     if file.limit() == 0 {
-        return Err(too_large());
+        return Err(too_large(path));
     }
     if understood.events == 0 {
         return Err(CliError::Usage(format!(

@@ -5,17 +5,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use config::{Config, Reads, Secrets};
+use config::{Config, Reads};
 use phase::Ending;
 use product::commands::support_bundle::support;
 use product::discovery::snapshot::Snapshot;
 use product::support_bundle::{SupportBundle, directory_of};
 use report::errors::one_line;
+use report::fold::Fold;
+use report::jsonl::log_text;
+use report::page::events;
 use report::runs::{Category, StoredRun};
 use rig::redact::Redactor;
 
 use super::{report as reports, runs};
 use crate::error::{self, CliError};
+use crate::input::command_names::Commands;
+use crate::input::command_secrets::StoredSecrets;
 use crate::input::configuration;
 use crate::options::{ClusterOptions, Common};
 use crate::output::destination::Destination;
@@ -98,7 +103,7 @@ pub(crate) async fn run(
 fn add_configuration(bundle: &SupportBundle, config: &Config) {
     let version = format!("version: {VERSION}\ncommit: {COMMIT}\n");
     bundle.add("launchpad.txt", version.as_bytes());
-    bundle.add("launchpad.yaml", config.to_yaml(Secrets::Masked).as_bytes());
+    bundle.add("launchpad.yaml", config.to_shared_yaml().as_bytes());
 }
 
 /// Adds the most recent runs of the cluster, each with its report.
@@ -109,27 +114,61 @@ fn add_runs(bundle: &SupportBundle, all: &[StoredRun], redactor: &Redactor) {
             .file_name()
             .unwrap_or_default()
             .to_string_lossy();
-        // This also finds the secrets in the run's command, which the other files contain, too.
-        let page = reports::page(&run.events(), redactor);
-        for file in ["launchpad.log", "events.jsonl"] {
-            let member = format!("runs/{name}/{file}");
-            match textfile::read_bytes(&run.directory.join(file), MAX_FILE_SIZE) {
-                Ok(text) => bundle.add(&member, redacted(&text, redactor).as_bytes()),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => bundle.record_missing(&member, &error.to_string()),
+        let member = |file: &str| format!("runs/{name}/{file}");
+        let stored = textfile::read_bytes(&run.events(), MAX_FILE_SIZE);
+        let shared = match stored.and_then(|stored| SharedRun::of(&stored, redactor)) {
+            Ok(shared) => shared,
+            Err(error) => {
+                bundle.record_missing(&member("events.jsonl"), &error.to_string());
+                continue;
             }
+        };
+        if shared.unread > 0 {
+            let reason = format!("unreadable lines: {}", shared.unread);
+            bundle.record_missing(&member("events.jsonl"), &reason);
         }
-        if let Ok((page, _)) = page {
-            let page = redacted(page.as_bytes(), redactor);
-            bundle.add(&format!("runs/{name}/report.html"), page.as_bytes());
+        // The run may have missed some secrets, or used `--disable-redact`.
+        let add = |file, text: &str| bundle.add(&member(file), redactor.apply(text).as_bytes());
+        add("launchpad.log", &shared.log);
+        add("events.jsonl", &shared.events);
+        if let Ok((page, _)) = reports::page_of(shared.events.as_bytes(), &run.events(), redactor) {
+            add("report.html", &page);
         }
     }
 }
 
-/// Redacts secrets in a run's files. The run may have missed some or used `--disable-redact`.
-fn redacted(text: &[u8], redactor: &Redactor) -> String {
-    let text = String::from_utf8_lossy(text);
-    redactor.apply(&text).into_owned()
+/// The files of a run, without the arguments and the output of the operator's commands.
+#[derive(Default)]
+struct SharedRun {
+    events: String,
+    /// Rendered again from `events`, because the stored log does not mark where a command ends.
+    log: String,
+    /// The number of lines that are omitted because this release cannot check them.
+    unread: u64,
+}
+
+impl SharedRun {
+    fn of(stored: &[u8], redactor: &Redactor) -> io::Result<Self> {
+        let (mut secrets, mut commands) =
+            (StoredSecrets::new(redactor.clone()), Commands::default());
+        events(stored, |envelope| {
+            commands.learn(&envelope.event);
+            // This finds the secrets in the run's command, which other messages may repeat.
+            secrets.redact(envelope);
+        })?;
+        let mut filter = commands.into_filter();
+        let (mut shared, mut fold) = (Self::default(), Fold::default());
+        let counts = events(stored, |envelope| {
+            if filter.keep(envelope) {
+                fold.apply(envelope);
+                shared.log += &log_text(&fold, envelope);
+                // The event was read from JSON, so serialization cannot fail.
+                shared.events += &(serde_json::to_string(envelope).unwrap_or_default() + "\n");
+            }
+        })?;
+        shared.unread = counts.others;
+        Ok(shared)
+    }
 }
 
 /// Adds the facts of the hosts, and records which hosts failed.

@@ -68,7 +68,7 @@ impl StoredSecrets {
 }
 
 /// Returns the operator's command, if a step of `roll` runs it.
-fn rolled_command(step: &PlannedStep) -> Option<&str> {
+pub(super) fn rolled_command(step: &PlannedStep) -> Option<&str> {
     if !step.phase.starts_with("roll-") {
         return None;
     }

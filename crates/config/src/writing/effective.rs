@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 
 use crate::diagnostics::secret::{self, REDACTED};
 use crate::diagnostics::secret_values::{MIN_LENGTH, is_secret_label};
+use crate::diagnostics::shell_words::program_name;
 use crate::model::backup::Backup;
 use crate::model::certificates::CertificateParts;
 use crate::model::config::{Config, Secrets};
@@ -28,7 +29,16 @@ impl Config {
     /// Returns the effective configuration, including defaults, as YAML that can be loaded again.
     /// File references are preserved. Secrets are redacted unless `secrets` is [`Secrets::Shown`].
     pub fn to_yaml(&self, secrets: Secrets) -> String {
-        let text = yaml_out::write(&tree(self, secrets));
+        self.yaml(&tree(self, secrets, HookText::Commands))
+    }
+
+    /// Like [`Self::to_yaml`], for readers outside the site. Of hooks, it has only the programs.
+    pub fn to_shared_yaml(&self) -> String {
+        self.yaml(&tree(self, Secrets::Masked, HookText::ProgramNames))
+    }
+
+    fn yaml(&self, tree: &Tree) -> String {
+        let text = yaml_out::write(tree);
         if self.is_simulated() {
             return format!("{SIMULATED}\n{text}");
         }
@@ -37,7 +47,7 @@ impl Config {
 
     /// Like [`Self::to_yaml`], but returns JSON, which can also be loaded again.
     pub fn to_json(&self, secrets: Secrets) -> Json {
-        json(tree(self, secrets))
+        json(tree(self, secrets, HookText::Commands))
     }
 }
 
@@ -53,9 +63,16 @@ fn json(tree: Tree) -> Json {
     }
 }
 
-fn tree(config: &Config, secrets: Secrets) -> Tree {
+#[derive(Clone, Copy)]
+enum HookText {
+    Commands,
+    ProgramNames,
+}
+
+fn tree(config: &Config, secrets: Secrets, hooks: HookText) -> Tree {
     let writer = Writer {
         shown: secrets == Secrets::Shown,
+        hooks,
         keeps_engines: config.mcr.keeps_engines(),
         root: &config.document.root,
     };
@@ -231,6 +248,7 @@ fn ssh(ssh: &SshEndpoint) -> Tree {
 
 struct Writer<'c> {
     shown: bool,
+    hooks: HookText,
     /// The current format can say this only for each host.
     keeps_engines: bool,
     root: &'c Node,
@@ -372,12 +390,28 @@ impl Writer<'_> {
                 ("after", &pair.after),
             ] {
                 let path = node::key_path(&node::key_path(path, name), when);
-                let commands = self.texts(commands, &path);
+                let commands = match self.hooks {
+                    HookText::Commands => self.texts(commands, &path),
+                    HookText::ProgramNames => self.program_names(commands, &path),
+                };
                 inner.some(when, commands);
             }
             map.some(name, (!inner.0.is_empty()).then(|| inner.done()));
         }
         map.done()
+    }
+
+    /// The names are comments, so that a rehearsal does not run the programs without arguments.
+    fn program_names(&self, commands: &[String], path: &str) -> Option<Tree> {
+        let items = commands.iter().enumerate().map(|(index, command)| {
+            let node = node::value(self.root, &node::item_path(path, index));
+            let written = node.and_then(|node| node.scalar()?.written.as_deref());
+            match program_name(written.unwrap_or(command)) {
+                Some(name) => Tree::Noted(REDACTED.to_owned(), name.to_owned()),
+                None => Tree::Text(REDACTED.to_owned()),
+            }
+        });
+        (!commands.is_empty()).then(|| Tree::List(items.collect()))
     }
 
     fn texts(&self, texts: &[String], path: &str) -> Option<Tree> {

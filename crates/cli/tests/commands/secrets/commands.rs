@@ -1,5 +1,6 @@
 //! Tests that the passwords in the commands of `exec` and `roll` are masked like those in hooks.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::Value;
@@ -9,7 +10,7 @@ use crate::site::{Site, assert_has};
 use crate::{Given, Ran, run_words};
 
 /// The documented forms. Each password starts with `Planted`.
-const FORMS: [&[&str]; 11] = [
+const FORMS: [&[&str]; 15] = [
     &[
         "docker",
         "login",
@@ -31,6 +32,10 @@ const FORMS: [&[&str]; 11] = [
         "https://cmdb/",
     ],
     &["curl", "--user", "ci:Planted4", "https://cmdb/"],
+    &["curl", "-fsSu", "ci:/Planted", "https://cmdb/"],
+    &["mysql", "-pmysqlPlanted"],
+    &["sh", "-c", "echo Planted | docker secret create db -"],
+    &["sh", "-c", "echo Planted | docker swarm unlock"],
     &["mysql", "-uroot", "-pPlanted5;Planted"],
     &["mariadb", "-uroot", "-pPlanted6"],
     &["sshpass", "-p", "Planted Planted", "true"],
@@ -153,5 +158,61 @@ async fn passwords_that_an_earlier_release_has_stored_are_masked_when_shown_or_b
         assert_has(&report.stdout, "curl --user ci:[REDACTED]");
         let bundle = run(&site, Some(report), "support-bundle", &[]).await;
         assert_masked(members(Path::new(bundle.stdout.trim_end())).values());
+    }
+}
+
+/// No detector knows this form, and the command repeats its secret on both streams.
+const UNKNOWN_FORM: &str = "echo Planted -a; printf Planted >&2; printf Planted";
+
+async fn bundle_after(site: &Site, ran: Ran) -> BTreeMap<String, String> {
+    assert!(ran.files().values().any(|text| text.contains("Planted")));
+    let ran = run(site, Some(ran), "support-bundle", &[]).await;
+    members(Path::new(ran.stdout.trim_end()))
+}
+
+#[track_caller]
+fn assert_runs_name(bundle: &BTreeMap<String, String>, program: &str) {
+    let of_runs = || bundle.iter().filter(|(name, _)| name.starts_with("runs/"));
+    assert_eq!(of_runs().count(), 3, "{:?}", bundle.keys());
+    for (_, text) in of_runs() {
+        assert_has(text, &format!("{program} [REDACTED]"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn support_bundle_has_only_the_program_of_a_roll() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    for (end, status) in [("\ntrue", 0), ("; exit 1 # it's `over`", 1)] {
+        let script = format!("{UNKNOWN_FORM}{end}");
+        let ran = run(&site, None, "roll --yes --", &["sh", "-c", &script]).await;
+        assert_eq!(ran.status, status, "{}", ran.stderr);
+
+        let bundle = bundle_after(&site, ran).await;
+
+        assert_masked(bundle.values());
+        assert_runs_name(&bundle, "sh");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn support_bundle_has_only_the_programs_of_hooks() {
+    for (command, stage) in [
+        ("apply --yes", "apply"),
+        ("roll --yes --reboot --only w1", "maintenance"),
+    ] {
+        let mut site = Site::installed(&["m1", "w1"], &[]).await;
+        let hooks = format!(
+            "hooks: {{{stage}: {{before: ['{UNKNOWN_FORM}', 'A=Planted true'], \
+             after: ['{UNKNOWN_FORM}; exit 1']}}}}"
+        );
+        site.hosts.insert("w1", hooks.leak());
+        let ran = run(&site, None, command, &[]).await;
+        assert_has(&ran.stderr, "hook 1 failed");
+
+        let bundle = bundle_after(&site, ran).await;
+
+        assert_masked(bundle.values());
+        assert_runs_name(&bundle, "echo");
+        assert_has(&bundle["launchpad.yaml"], "# echo");
     }
 }
