@@ -55,6 +55,15 @@ pub enum ConnectError {
         target: String,
         reason: String,
     },
+    /// The server has sent a message during the login, and nothing since. Tailscale SSH waits like
+    /// this for an approval in the browser.
+    #[error("the login to `{target}` was still waiting after {} s: {message}", limit.as_secs())]
+    LoginPending {
+        /// `address:port`.
+        target: String,
+        message: String,
+        limit: Duration,
+    },
     /// The host key does not match the known key.
     #[error("the host key of `{target}` does not match the known one: {reason}")]
     HostKeyChanged {
@@ -354,6 +363,7 @@ impl ConnectError {
             | Self::NoBanner { .. }
             | Self::UnreachableFromBastion { .. }
             | Self::LoginDenied { .. }
+            | Self::LoginPending { .. }
             | Self::ResetBeforeAuth { .. } => true,
             Self::ProxyCommand { has_started, .. } => *has_started,
             Self::Bastion { source, .. } => source.is_transient(),
@@ -411,7 +421,7 @@ impl ConnectError {
             Self::Dns { .. } => "dns",
             Self::Refused { .. } => "refused",
             Self::Unreachable { .. } => "unreachable",
-            Self::TimedOut { .. } => "timed-out",
+            Self::TimedOut { .. } | Self::LoginPending { .. } => "timed-out",
             Self::ResetBeforeAuth { .. } => "reset",
             Self::HostKeyChanged { .. } | Self::HostKeyNotPinned { .. } => "host-key-changed",
             Self::HostKeyRevoked { .. } => "host-key-revoked",
@@ -447,7 +457,9 @@ impl ConnectError {
         Some(match self {
             Self::Dns { .. } => "check `address` of this host, and the DNS of this machine".into(),
             Self::Refused { .. } => {
-                "check that sshd runs on the host, and `port` of this host".into()
+                "check that sshd runs on the host, and `port` of this host. If a firewall \
+                 limits new connections (`ufw limit`), wait 30 s"
+                    .into()
             }
             Self::Unreachable { .. } | Self::TimedOut { .. } => {
                 "check `address`, the network and firewalls between this machine and the host"
@@ -460,6 +472,10 @@ impl ConnectError {
             Self::LoginDenied { .. } => {
                 "check that the `user` of this host may log in: look for a `nologin` file, an expired \
                  account or a rule of `pam_access`. The log of sshd has the reason"
+                    .into()
+            }
+            Self::LoginPending { .. } => {
+                "run the command again, and do what the server asks while the login is waiting"
                     .into()
             }
             Self::HostKeyChanged { target, file, .. } => {
@@ -580,11 +596,19 @@ impl ConnectError {
 /// Quotes what a server has sent during a login, on one line. Of a long text, only the end is kept,
 /// because the reason for a refusal follows any legal notice.
 pub(crate) fn server_message(text: &str) -> Option<String> {
-    const MAX_LENGTH: usize = 240;
+    quote_end(text, 240)
+}
+
+/// Like [`server_message`], for a message that the user must act on. It may contain a long URL.
+pub(crate) fn server_request(text: &str) -> Option<String> {
+    quote_end(text, 2000)
+}
+
+fn quote_end(text: &str, max_length: usize) -> Option<String> {
     let words = Vec::from_iter(text.split_whitespace());
     let mut line = printable(&words.join(" "));
-    if line.len() > MAX_LENGTH {
-        let start = line.ceil_char_boundary(line.len() - MAX_LENGTH);
+    if line.len() > max_length {
+        let start = line.ceil_char_boundary(line.len() - max_length);
         line.replace_range(..start, "…");
     }
     (!line.is_empty()).then(|| format!("it says \"{line}\""))

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 pub use endpoint::{Endpoint, OpenSshEndpoint, SshEndpoint};
@@ -12,6 +13,27 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
 pub use crate::connect_error::ConnectError;
+
+/// Shows what a server says while a login is pending, such as the URL for approving it. The default
+/// discards the messages. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct LoginNotices(Option<Arc<dyn Fn(String) + Send + Sync>>);
+
+impl LoginNotices {
+    /// A message is shown if the server then stays silent for this long. A legal notice is followed
+    /// by an answer at once.
+    pub(crate) const DELAY: Duration = Duration::from_secs(2);
+
+    pub fn new(show: impl Fn(String) + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(show)))
+    }
+
+    pub(crate) fn show(&self, target: &str, message: &str) {
+        if let Some(show) = &self.0 {
+            show(format!("the login to `{target}` is waiting: {message}"));
+        }
+    }
+}
 
 /// A bidirectional byte stream.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -245,6 +267,15 @@ pub struct Unprepared {
 pub trait Connector: Send + Sync {
     /// Makes one connection attempt. The caller is responsible for retries.
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError>;
+
+    /// Like [`Connector::connect`], but reports what a server says while the login waits for it.
+    async fn connect_with_notices(
+        &self,
+        endpoint: &Endpoint,
+        _notices: LoginNotices,
+    ) -> Result<Arc<dyn Connection>, ConnectError> {
+        self.connect(endpoint).await
+    }
 
     /// Returns what a connection would go through, as far as this machine knows without connecting.
     async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {

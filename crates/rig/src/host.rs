@@ -21,7 +21,7 @@ use crate::attached::{Attached, Start};
 use crate::command::{Command, Dialect, Effect, Encoded, power_shell};
 use crate::connection::{
     ConnectError, Connection, ConnectionDetails, ConnectionError, Connector, Endpoint, ExitStatus,
-    Interactive, Process, Terminal,
+    Interactive, LoginNotices, Process, Terminal,
 };
 use crate::error::CommandError;
 use crate::exchange::{Completion, Exchange, MAX_LINE, RemoteProcess, mark};
@@ -174,10 +174,15 @@ impl Host {
             }
             let started = Instant::now();
             let options = &self.inner.options;
+            let observer = Arc::clone(&options.observer);
+            let notices = LoginNotices::new(move |message| {
+                observer.observe(Observation::LoginWaiting { message });
+            });
+            let (connector, endpoint) = (&self.inner.connector, &self.inner.endpoint);
             let connection = options
                 .backoff
                 .retry(
-                    || self.inner.connector.connect(&self.inner.endpoint),
+                    || connector.connect_with_notices(endpoint, notices.clone()),
                     ConnectError::is_transient,
                     |attempt, delay, error| {
                         options.observer.observe(Observation::Retrying {

@@ -47,6 +47,8 @@ pub enum Observation {
         delay: Duration,
         error: String,
     },
+    /// A login is waiting for the server, which has sent a message.
+    LoginWaiting { message: String },
     /// The connection was established.
     Connected {
         /// Time taken to connect.

@@ -12,6 +12,7 @@ mod held;
 pub mod local;
 #[cfg(unix)]
 pub mod openssh;
+mod pacing;
 pub mod ssh;
 pub mod winrm;
 

@@ -42,6 +42,8 @@ impl SelectedHost {
 /// Opens connections to hosts.
 pub(crate) struct Hosts {
     connecting: Connecting,
+    /// Replaces the emitter of `connecting` in [`Hosts::silent`].
+    warnings: Emitter,
 }
 
 impl Hosts {
@@ -103,12 +105,22 @@ impl Hosts {
             dry_run: false,
             ..ready.connecting(emitter, Mode::Observe)
         };
-        Self { connecting }
+        let sink = ProgressSink {
+            writer: writer.clone(),
+            shows_retries: false,
+            shows_commands: false,
+        };
+        let warnings = sink.into_emitter(world);
+        Self {
+            connecting,
+            warnings,
+        }
     }
 
-    /// Suppresses progress messages, such as connection retries.
+    /// Suppresses progress messages, such as connection retries. A login that waits for the user is
+    /// still shown.
     pub(crate) fn silent(mut self) -> Self {
-        self.connecting.emitter = Emitter::new(Vec::new());
+        self.connecting.emitter = self.warnings.clone();
         self
     }
 
@@ -192,18 +204,26 @@ pub(crate) async fn chosen(
 pub(crate) fn progress(world: &World, common: &Common, writer: &Writer) -> Emitter {
     let sink = ProgressSink {
         writer: writer.clone(),
+        shows_retries: true,
         shows_commands: session::is_debug(world, common),
     };
-    match world.is_quiet {
-        true => Emitter::new(Vec::new()),
-        false => Emitter::new(vec![Arc::new(sink)]),
-    }
+    sink.into_emitter(world)
 }
 
-/// Prints retries to stderr and, in debug mode, remote commands.
+/// Prints warnings and retries to stderr and, in debug mode, remote commands.
 struct ProgressSink {
     writer: Writer,
+    shows_retries: bool,
     shows_commands: bool,
+}
+
+impl ProgressSink {
+    fn into_emitter(self, world: &World) -> Emitter {
+        if world.is_quiet {
+            return Emitter::new(Vec::new());
+        }
+        Emitter::new(vec![Arc::new(self)])
+    }
 }
 
 impl Sink for ProgressSink {
@@ -215,10 +235,15 @@ impl Sink for ProgressSink {
                 delay_ms,
                 error,
                 ..
-            } => {
+            } if self.shows_retries => {
                 let seconds = delay_ms.div_ceil(1000).max(1);
                 format!("{host}: {error}; retry ({what}) in {seconds} s")
             }
+            Event::Warning {
+                host: Some(host),
+                message,
+                ..
+            } => format!("{host}: {message}"),
             Event::CommandStarted { host, command, .. } if self.shows_commands => {
                 format!("{host}: $ {command}")
             }

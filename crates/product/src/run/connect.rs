@@ -219,6 +219,12 @@ impl Observer for EventObserver {
                 delay_ms: millis(delay),
                 error,
             },
+            Observation::LoginWaiting { message } => Event::Warning {
+                host: Some(host),
+                message,
+                hint: None,
+                id: None,
+            },
             Observation::Connected { duration } => Event::FactGathered {
                 host: Some(host),
                 fact: "connected_ms".to_owned(),

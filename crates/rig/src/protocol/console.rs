@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::connection::ConnectError;
+use crate::connection::{ConnectError, LoginNotices};
 use crate::sys::terminal::{self, Foreground};
 
 /// Timeout for a login that involves the user.
@@ -124,6 +124,14 @@ impl Drop for Close<'_> {
         state.is_closed = true;
         state.reclaim();
     }
+}
+
+/// Returns notices for the logins before a run, which are written to the user's terminal.
+pub(super) fn notices() -> LoginNotices {
+    LoginNotices::new(|message| {
+        // If the login fails, its error repeats the text.
+        let _ = terminal::open().and_then(|mut terminal| writeln!(terminal, "{message}"));
+    })
 }
 
 /// A command needs the terminal, but cannot have it.

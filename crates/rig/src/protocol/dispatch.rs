@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use super::local::Local;
 use super::ssh::SshConnector;
 use super::winrm::WinRmConnector;
-use crate::connection::{ConnectError, Connection, Connector, Endpoint, Intermediary};
+use crate::connection::{
+    ConnectError, Connection, Connector, Endpoint, Intermediary, LoginNotices,
+};
 use crate::sys;
 
 const NO_OPEN_SSH: ConnectError = ConnectError::NeedsUnix { key: "openSSH" };
@@ -47,15 +49,24 @@ impl Dispatch {
 #[async_trait]
 impl Connector for Dispatch {
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError> {
+        let notices = LoginNotices::default();
+        self.connect_with_notices(endpoint, notices).await
+    }
+
+    async fn connect_with_notices(
+        &self,
+        endpoint: &Endpoint,
+        notices: LoginNotices,
+    ) -> Result<Arc<dyn Connection>, ConnectError> {
         Self::check_supported(endpoint)?;
         match endpoint {
-            Endpoint::Ssh(_) => self.ssh.connect(endpoint).await,
+            Endpoint::Ssh(_) => self.ssh.connect_with_notices(endpoint, notices).await,
             Endpoint::Local => Ok(Arc::new(Local)),
             Endpoint::OpenSsh(_) => {
                 self.open_ssh
                     .as_ref()
                     .ok_or(NO_OPEN_SSH)?
-                    .connect(endpoint)
+                    .connect_with_notices(endpoint, notices)
                     .await
             }
             Endpoint::WinRm(_) => self.win_rm.connect(endpoint).await,

@@ -115,8 +115,8 @@ async fn connects_through_a_bastion_and_records_both_host_keys() {
     assert_eq!(port_of(&connection).await, pair.host.port);
     let known = fs::read_to_string(pair.bastion.path(".ssh/known_hosts")).unwrap();
     for server in [&pair.bastion, &pair.host] {
-        let name = format!("[127.0.0.1]:{} ssh-ed25519 ", server.port);
-        let public = fs::read_to_string(server.path("host_ed25519.pub")).unwrap();
+        let name = format!("[127.0.0.1]:{} ssh-rsa ", server.port);
+        let public = fs::read_to_string(server.path("host_rsa.pub")).unwrap();
         let key = public.split(' ').nth(1).unwrap();
         let line = known.lines().find(|line| line.starts_with(&name));
         assert!(line.is_some_and(|line| line.contains(key)), "{known}");

@@ -317,6 +317,63 @@ async fn records_a_new_host_key_once_with_host_and_port() {
     );
 }
 
+/// Go's SSH library asks for ECDSA, then RSA, then Ed25519, and rejects a host whose entries are
+/// all of other types.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_the_key_type_that_the_go_launchpad_negotiates() {
+    let mut server = Server::start();
+    let (ecdsa, known) = (server.path("host_ecdsa"), server.path(".ssh/known_hosts"));
+    keygen(&ecdsa, "ecdsa", &[]);
+    let with_ecdsa = format!("HostKey {}", ecdsa.display());
+    for (settings, kind) in [("", "ssh-rsa"), (&with_ecdsa, "ecdsa-sha2-nistp256")] {
+        server.restart_with(settings);
+
+        server.connect().await;
+
+        let entry = fs::read_to_string(&known).unwrap();
+        assert_eq!(entry.split(' ').nth(1), Some(kind));
+        fs::remove_file(&known).unwrap();
+    }
+}
+
+/// Writes the file that `ssh-keygen -t ed25519-sk` would create with a token.
+fn write_security_key(path: &Path, passphrase: &str) {
+    use russh::keys::ssh_key::{LineEnding, PrivateKey, private, public};
+    let point = private::Ed25519Keypair::from_seed(&[1; 32]).public;
+    let key = private::SkEd25519::new(public::SkEd25519::new(point, "ssh:"), 1, [7; 32]);
+    let key = PrivateKey::new(private::KeypairData::SkEd25519(key.unwrap()), "token").unwrap();
+    fs::write(path, key.to_openssh(LineEnding::LF).unwrap()).unwrap();
+    fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
+    let rewritten = Command::new("ssh-keygen")
+        .args(["-p", "-a", "1", "-N", passphrase, "-f"])
+        .arg(path)
+        .output();
+    assert!(rewritten.unwrap().status.success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_a_security_key_and_both_ways_to_use_it() {
+    let server = Server::start();
+    let key = server.path(".ssh/id_ed25519_sk");
+    fs::write(server.path("authorized"), "").unwrap();
+    for passphrase in ["", "open sesame"] {
+        write_security_key(&key, passphrase);
+        for key_path in [Some(key.clone()), None] {
+            let endpoint = SshEndpoint {
+                key_path,
+                ..server.endpoint()
+            };
+
+            let error = failed(connect(server.options(), endpoint).await);
+
+            let text = format!("{error} {}", error.hint().unwrap());
+            for part in ["id_ed25519_sk", "security key", "ssh-add", "openSSH"] {
+                assert!(text.contains(part), "{text}");
+            }
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn changed_host_key_is_fatal_and_has_a_hint() {
     let mut server = Server::start();

@@ -104,11 +104,16 @@ impl Server {
 
     /// Restarts the server with a PAM policy that denies every account with `reason`. Needs root.
     pub(crate) fn deny_accounts(&mut self, reason: &str) {
-        fs::create_dir(self.path("pam.d")).unwrap();
         let policy =
             format!("account optional pam_echo.so {reason}\naccount required pam_deny.so\n");
+        self.restart_with_pam(&policy, "");
+    }
+
+    /// Restarts the server with its own PAM policy and extra sshd settings. Needs root.
+    pub(crate) fn restart_with_pam(&mut self, policy: &str, settings: &str) {
+        fs::create_dir(self.path("pam.d")).unwrap();
         fs::write(self.path("pam.d/sshd"), policy).unwrap();
-        self.restart_with("UsePAM yes");
+        self.restart_with(&format!("UsePAM yes\n{settings}"));
     }
 
     pub(crate) fn stop(&mut self) {

@@ -10,11 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::arguments::Settings;
-use crate::connect_error::server_message;
+use crate::connect_error::{server_message, server_request};
 use crate::connection::{ConnectError, ConnectionDetails};
 use crate::shell;
 
 const CLOSED: &str = "Connection closed by";
+/// The line with which the log of the login begins.
+pub(super) const LOGIN_STARTED: &str = "debug1: SSH2_MSG_SERVICE_ACCEPT received";
+/// The reason of the error for an agent that has refused a signature.
+pub(super) const AGENT_REFUSES: &str = "the host accepts it, and the agent refuses to sign with it";
 
 /// The output of a failed `ssh` process.
 #[derive(Debug, Clone, Default)]
@@ -77,6 +81,16 @@ pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
         host_key: after(log, "debug1: Server host key: ").map(str::to_owned),
         known_by: after(log, "debug1: Found key in ").map(str::to_owned),
     }
+}
+
+/// Returns the banner of a server that has not answered the first authentication request yet. After
+/// that, the log does not show whether `ssh` waits for the server or for the user's key.
+pub(super) fn pending_message(output: &SshOutput) -> Option<String> {
+    let (_, login) = output.log.split_once(LOGIN_STARTED)?;
+    if login.contains("Authentications that can continue") || login.contains("Authenticated to ") {
+        return None;
+    }
+    server_request(&message_lines(&output.stderr).join(" "))
 }
 
 /// Returns the error for a master that failed to start.
@@ -255,9 +269,8 @@ fn unsigned_key(text: &str, log: &str) -> Option<ConnectError> {
     let (key, _) = after(log, "Server accepts key: ")?.split_once(" SHA256:")?;
     let (path, _kind) = key.rsplit_once(' ')?;
     let (reason, hint) = if text.contains("agent refused operation") {
-        let reason = "the host accepts it, and the agent refuses to sign with it";
         (
-            reason,
+            AGENT_REFUSES,
             "unlock it in your agent, or confirm there".to_owned(),
         )
     } else {

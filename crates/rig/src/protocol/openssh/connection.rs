@@ -18,7 +18,7 @@ use super::mux::{self, ControlConnection, Forward, MuxError, Session, TerminalSe
 use super::{Inner, ResolvedHost, classify};
 use crate::connection::{
     ByteStream, ConnectError, Connection, ConnectionDetails, ConnectionError, ExitStatus,
-    Interactive, OpenSshEndpoint, Process, Terminal, TerminalSize,
+    Interactive, LoginNotices, OpenSshEndpoint, Process, Terminal, TerminalSize,
 };
 use crate::protocol::closing::Closing;
 use crate::protocol::held::Held;
@@ -96,7 +96,7 @@ impl OpenSshConnection {
         {
             return Ok(master.hold());
         }
-        match inner.open(endpoint).await {
+        match inner.open(endpoint, &LoginNotices::default()).await {
             Ok((_, master)) => Ok(master.hold()),
             // Nothing was started and a retry may succeed, so treat this as a refused session.
             Err(

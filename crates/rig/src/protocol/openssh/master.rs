@@ -1,5 +1,6 @@
 //! A control master: an `ssh` process that holds a connection and opens sessions on request.
 
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -16,6 +17,7 @@ use tokio::task::JoinHandle;
 use super::classify::{self, SshOutput};
 use super::directory::Directory;
 use super::mux;
+use crate::connection::LoginNotices;
 use crate::protocol::console::{self, Console, NeedsTerminal};
 use crate::retry::Backoff;
 use crate::sys::{self, OwnGroup as _};
@@ -40,6 +42,9 @@ pub(super) struct Start {
     pub(super) limit: Duration,
     /// The terminal for a ProxyCommand, if it may use one.
     pub(super) console: Option<Console>,
+    /// The server as `address:port`, for `notices`.
+    pub(super) target: String,
+    pub(super) notices: LoginNotices,
 }
 
 /// The reason why a master failed to start.
@@ -96,6 +101,7 @@ impl Master {
         directory: Arc<Directory>,
     ) -> Result<Arc<Self>, StartError> {
         let mut running = Running::spawn(&start, directory).map_err(StartError::Program)?;
+        let stderr = Arc::clone(&running.stderr);
         let is_ready = tokio::select! {
             biased;
             _ = running.child.wait() => None,
@@ -103,6 +109,7 @@ impl Master {
             NeedsTerminal = console::attend(start.console.as_ref(), running.process) => {
                 return Err(StartError::NeedsTerminal);
             }
+            never = show_pending_messages(&start, &stderr) => match never {},
         };
         match is_ready {
             Some(true) => {}
@@ -232,6 +239,33 @@ async fn responds(socket: &Path, limit: Duration) -> bool {
     backoff.retry(probe, |()| true, |_, _, ()| {}).await.is_ok()
 }
 
+/// Shows each message after which the server stays silent.
+async fn show_pending_messages(start: &Start, stderr: &Mutex<Vec<u8>>) -> Infallible {
+    let period = LoginNotices::DELAY / 2;
+    let mut polls = tokio::time::interval_at(tokio::time::Instant::now() + period, period);
+    polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let (mut before, mut shown) = (None, None);
+    loop {
+        polls.tick().await;
+        let message = classify::pending_message(&output_so_far(&start.log, stderr));
+        // A console already shows everything that `ssh` prints.
+        let is_due = start.console.is_none() && message == before && message != shown;
+        if let Some(text) = message.as_ref().filter(|_| is_due) {
+            start.notices.show(&start.target, text);
+            shown.clone_from(&message);
+        }
+        before = message;
+    }
+}
+
+fn output_so_far(log: &Path, stderr: &Mutex<Vec<u8>>) -> SshOutput {
+    let stderr = stderr.lock().unwrap_or_else(PoisonError::into_inner);
+    SshOutput {
+        log: read(log, 0),
+        stderr: String::from_utf8_lossy(&stderr).into_owned(),
+    }
+}
+
 /// The process of a master. Killed on drop.
 struct Running {
     child: Child,
@@ -329,11 +363,7 @@ impl Running {
             // A surviving child process may keep stderr open.
             let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT / 4, reader).await;
         }
-        let stderr = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
-        SshOutput {
-            log: read(&self.log, 0),
-            stderr: String::from_utf8_lossy(&stderr).into_owned(),
-        }
+        output_so_far(&self.log, &self.stderr)
     }
 }
 

@@ -43,10 +43,12 @@ use self::connection::OpenSshConnection;
 use self::directory::Directory;
 use self::master::{Master, Start, StartError};
 use super::beside;
-use super::console::{Console, PROMPT_TIMEOUT};
+use super::console::{self, Console, PROMPT_TIMEOUT};
 use super::handshakes::Handshakes;
+use super::pacing::Pacing;
 use crate::connection::{
-    ConnectError, Connection, Connector, Endpoint, Intermediary, OpenSshEndpoint, Unprepared,
+    ConnectError, Connection, Connector, Endpoint, Intermediary, LoginNotices, OpenSshEndpoint,
+    Unprepared,
 };
 use crate::sys::OwnGroup as _;
 
@@ -127,6 +129,9 @@ struct Inner {
     /// The errors of the logins before the run, for the first connection to each host.
     failed: Mutex<HashMap<OpenSshKey, ConnectError>>,
     handshakes: Handshakes,
+    pacing: Pacing,
+    /// Shared by parallel logins, and held exclusively by one that needs the agent to itself.
+    agent: tokio::sync::RwLock<()>,
 }
 
 /// Identifies a host by its complete `ssh` arguments.
@@ -149,6 +154,8 @@ impl OpenSshConnector {
                 prepared: Mutex::default(),
                 failed: Mutex::default(),
                 handshakes: Handshakes::new(options.handshakes, options.handshakes_per_server),
+                pacing: Pacing::default(),
+                agent: tokio::sync::RwLock::default(),
                 options,
             }),
         }
@@ -166,7 +173,11 @@ impl OpenSshConnector {
         self.inner.prepare_proxies(endpoints, answering).await;
         let remaining = endpoints.iter().enumerate();
         let remaining = Vec::from_iter(remaining.filter(|(_, it)| !self.inner.has_failed(it)));
-        let opening = Vec::from_iter(remaining.iter().map(|(_, it)| self.inner.open(it)));
+        let notices = console::notices();
+        let opening = remaining
+            .iter()
+            .map(|(_, it)| self.inner.open(it, &notices));
+        let opening: Vec<_> = opening.collect();
         let opened = futures_util::stream::iter(opening).buffered(PREPARE_CONCURRENCY);
         let opened: Vec<_> = opened.collect().await;
         let mut unprepared = Vec::new();
@@ -197,6 +208,25 @@ fn needs_prompt(error: &ConnectError) -> bool {
         | ConnectError::ProxyAsks { .. } => true,
         ConnectError::Bastion { source, .. } => needs_prompt(source),
         _ => false,
+    }
+}
+
+fn is_refused_by_agent(error: &ConnectError) -> bool {
+    matches!(error, ConnectError::KeyFile { reason, .. } if reason == classify::AGENT_REFUSES)
+}
+
+fn timeout_error(output: &SshOutput, settings: &Settings, limit: Duration) -> ConnectError {
+    let target = settings.target();
+    match classify::pending_message(output) {
+        Some(message) => ConnectError::LoginPending {
+            target,
+            message,
+            limit,
+        },
+        None if output.log.contains(classify::LOGIN_STARTED) => {
+            classify::timed_out(target, "authentication", limit)
+        }
+        None => classify::timed_out(target, "the SSH handshake", limit),
     }
 }
 
@@ -238,6 +268,7 @@ impl Inner {
     async fn open(
         &self,
         endpoint: &OpenSshEndpoint,
+        notices: &LoginNotices,
     ) -> Result<(Arc<ResolvedHost>, Arc<Master>), ConnectError> {
         let reach = self.reach(endpoint).await?;
         let failed = lock(&self.failed).remove(&arguments::query(endpoint));
@@ -256,9 +287,20 @@ impl Inner {
         let environment = [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force")];
         let environment = environment.map(|(name, value)| (name.into(), value.into()));
         let limit = reach.settings.connect_limit() + self.options.login;
-        let master = self
-            .start(endpoint, &reach, None, &environment, limit)
-            .await?;
+        let start = || Box::pin(self.start(endpoint, &reach, None, notices, &environment, limit));
+        let attempt = async {
+            let shared = self.agent.read().await;
+            let started = start().await;
+            drop(shared);
+            if !started.as_ref().is_err_and(is_refused_by_agent) {
+                return started;
+            }
+            // While a hardware token waits for a touch, its agent may refuse other logins.
+            let _alone = self.agent.write().await;
+            start().await
+        };
+        let target = reach.settings.target();
+        let master = self.pacing.attempt(&target, attempt).await?;
         Ok((reach, master))
     }
 
@@ -284,8 +326,16 @@ impl Inner {
             (askpass::VARIABLE.into(), socket.into()),
         ];
         let limit = reach.settings.connect_limit() + PROMPT_TIMEOUT;
+        let notices = console::notices();
         let started = self
-            .start(endpoint, &reach, Some(console), &environment, limit)
+            .start(
+                endpoint,
+                &reach,
+                Some(console),
+                &notices,
+                &environment,
+                limit,
+            )
             .await;
         drop(questions);
         started
@@ -296,6 +346,7 @@ impl Inner {
         endpoint: &OpenSshEndpoint,
         reach: &ResolvedHost,
         console: Option<&Console>,
+        notices: &LoginNotices,
         environment: &[(OsString, OsString)],
         limit: Duration,
     ) -> Result<Arc<Master>, ConnectError> {
@@ -316,6 +367,8 @@ impl Inner {
             log,
             limit,
             console: console.filter(|_| settings.has_proxy).cloned(),
+            target: settings.target(),
+            notices: notices.clone(),
         };
         let error = match Master::start(start, directory).await {
             Ok(master) => return Ok(master),
@@ -327,17 +380,7 @@ impl Inner {
                 target: settings.target(),
             },
             StartError::Ended(ssh_output) => classify::failure(&ssh_output, settings),
-            StartError::TimedOut(ssh_output) => {
-                let stage = if ssh_output
-                    .log
-                    .contains("debug1: SSH2_MSG_SERVICE_ACCEPT received")
-                {
-                    "authentication"
-                } else {
-                    "the SSH handshake"
-                };
-                classify::timed_out(settings.target(), stage, limit)
-            }
+            StartError::TimedOut(ssh_output) => timeout_error(&ssh_output, settings, limit),
         })
     }
 
@@ -504,12 +547,21 @@ fn find(program: &str, search_path: &OsStr) -> Option<PathBuf> {
 #[async_trait]
 impl Connector for OpenSshConnector {
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError> {
+        let notices = LoginNotices::default();
+        self.connect_with_notices(endpoint, notices).await
+    }
+
+    async fn connect_with_notices(
+        &self,
+        endpoint: &Endpoint,
+        notices: LoginNotices,
+    ) -> Result<Arc<dyn Connection>, ConnectError> {
         let Endpoint::OpenSsh(endpoint) = endpoint else {
             return Err(ConnectError::Unsupported {
                 what: "anything but the system's OpenSSH",
             });
         };
-        let (reach, master) = self.inner.open(endpoint).await?;
+        let (reach, master) = self.inner.open(endpoint, &notices).await?;
         let connection = OpenSshConnection::new(&self.inner, endpoint, &reach, master);
         Ok(Arc::new(connection))
     }

@@ -70,7 +70,7 @@ impl Algorithms {
         };
         Preferred {
             kex: Cow::Owned(exchanges),
-            key: Cow::Owned(self.host_keys(&known.kinds)),
+            key: Cow::Owned(self.host_keys(known)),
             host_key_certificates: Cow::Owned(certificates),
             cipher: Cow::Owned(self.ciphers.clone()),
             mac: Cow::Owned(self.macs.clone()),
@@ -78,15 +78,20 @@ impl Algorithms {
         }
     }
 
-    fn host_keys(&self, kinds: &[String]) -> Vec<Algorithm> {
+    fn host_keys(&self, known: &KnownKinds) -> Vec<Algorithm> {
         if !self.is_order_free {
             return self.host_keys.clone();
         }
-        let (mut first, rest): (Vec<_>, Vec<_>) = self
-            .host_keys
-            .iter()
-            .cloned()
-            .partition(|algorithm| kinds.iter().any(|kind| kind == kind_of(algorithm)));
+        let is_preferred = |algorithm: &Algorithm| {
+            // Go's SSH library negotiates ECDSA, then RSA, then Ed25519, whichever type is
+            // recorded. The Go Launchpad would take an entry of another type for a changed key.
+            if known.is_first_use {
+                return matches!(algorithm, Algorithm::Ecdsa { .. } | Algorithm::Rsa { .. });
+            }
+            known.kinds.iter().any(|kind| kind == kind_of(algorithm))
+        };
+        let all = self.host_keys.iter().cloned();
+        let (mut first, rest): (Vec<_>, Vec<_>) = all.partition(is_preferred);
         first.extend(rest);
         first
     }
@@ -132,6 +137,8 @@ pub(super) struct KnownKinds {
     pub(super) kinds: Vec<String>,
     /// Whether a `@cert-authority` entry matches the host.
     pub(super) has_authority: bool,
+    /// Whether the negotiated key will be recorded, and there is nothing to compare it with.
+    pub(super) is_first_use: bool,
 }
 
 /// Returns the key type that known_hosts uses for an algorithm.
@@ -349,7 +356,7 @@ mod tests {
     fn prefers_recorded_key_types() {
         let known = KnownKinds {
             kinds: vec!["ssh-rsa".to_owned()],
-            has_authority: false,
+            ..KnownKinds::default()
         };
 
         let preferred = chosen(AlgorithmLists::default()).preferred(&known);
@@ -373,6 +380,7 @@ mod tests {
         let known = KnownKinds {
             kinds: vec!["ssh-rsa".to_owned()],
             has_authority: true,
+            is_first_use: false,
         };
 
         let preferred = chosen(lists).preferred(&known);

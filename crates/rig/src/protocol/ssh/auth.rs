@@ -1,14 +1,16 @@
 //! User authentication: tries each method in turn and records the result of each attempt.
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use russh::client::{AuthResult, Handle, KeyboardInteractiveAuthResponse, Prompt};
-use russh::keys::agent::AgentIdentity;
 use russh::keys::{HashAlg, PrivateKeyWithHashAlg};
 use russh::{MethodKind, MethodSet};
 use secrecy::ExposeSecret as _;
 
+use super::agent::{self, SigningQueue};
 use super::algorithms::Algorithms;
 use super::channel::Shared;
 use super::config::Methods;
@@ -16,9 +18,8 @@ use super::handshake::Client;
 use super::offers::{Credential, Offer, Signer};
 use super::passwords::{AskPassword, PasswordQuestion, Passwords};
 use super::signing::{SignError, SigningKey};
-use crate::connection::ConnectError;
+use crate::connection::{ConnectError, LoginNotices};
 use crate::observer::printable;
-use crate::sys;
 
 /// The supported methods, in OpenSSH's order.
 const KNOWN: [MethodKind; 3] = [
@@ -36,39 +37,6 @@ const RENEW: &str =
 const CHECK_AGENT: &str = "unlock the agent, or confirm its prompt. A key that `ssh-add -h` \
                            restricts to some hosts works only with `openSSH:` instead of `ssh:`";
 
-/// A connection to an agent, and the keys that it holds.
-pub(super) struct Agent {
-    pub(super) client: sys::Agent,
-    pub(super) identities: Vec<AgentIdentity>,
-}
-
-/// Connects to an agent and lists its keys.
-pub(super) async fn connect_agent(socket: &std::path::Path) -> Result<Agent, String> {
-    let path = socket.display();
-    let mut client = match sys::connect_agent(socket).await {
-        Ok(client) => client,
-        Err(russh::keys::Error::IO(error)) => {
-            return Err(match error.kind() {
-                std::io::ErrorKind::NotFound => format!("there is no agent at {path}"),
-                std::io::ErrorKind::ConnectionRefused => {
-                    format!("the agent at {path} is gone, only its socket is left")
-                }
-                std::io::ErrorKind::PermissionDenied => {
-                    format!("the agent at {path} belongs to another user")
-                }
-                _ => format!("the agent at {path} cannot be reached: {error}"),
-            });
-        }
-        Err(error) => return Err(format!("the agent at {path} cannot be reached: {error}")),
-    };
-    match client.request_identities().await {
-        Ok(identities) => Ok(Agent { client, identities }),
-        Err(error) => Err(format!(
-            "the agent at {path} does not list its keys: {error}"
-        )),
-    }
-}
-
 /// The password provider and the password cache.
 #[derive(Clone, Copy)]
 pub(super) struct PasswordSource<'a> {
@@ -84,6 +52,9 @@ pub(super) struct Login<'a> {
     pub(super) methods: &'a Methods,
     pub(super) algorithms: &'a Algorithms,
     pub(super) offer: &'a Offer,
+    pub(super) queue: &'a SigningQueue,
+    pub(super) notices: &'a LoginNotices,
+    pub(super) limit: Duration,
     pub(super) now: SystemTime,
     /// `None` if password authentication is disabled.
     pub(super) passwords: Option<PasswordSource<'a>>,
@@ -106,6 +77,40 @@ impl Login<'_> {
             None => KNOWN.to_vec(),
         };
         order.into_iter().filter(is_allowed).collect()
+    }
+
+    /// Shows each message after which the server stays silent.
+    async fn show_pending_messages(&self) -> Infallible {
+        let mut messages = self.shared.pending_message.subscribe();
+        loop {
+            let message = messages.borrow_and_update().clone();
+            let change = tokio::time::timeout(LoginNotices::DELAY, messages.changed()).await;
+            if change.is_ok() {
+                continue;
+            }
+            if let Some(message) = message {
+                self.notices.show(self.target, &message);
+            }
+            if messages.changed().await.is_err() {
+                return pending().await;
+            }
+        }
+    }
+
+    fn timed_out(&self) -> ConnectError {
+        let (target, limit) = (self.target.to_owned(), self.limit);
+        match self.shared.pending_message.borrow().clone() {
+            Some(message) => ConnectError::LoginPending {
+                target,
+                message,
+                limit,
+            },
+            None => ConnectError::TimedOut {
+                target,
+                stage: "authentication",
+                limit,
+            },
+        }
     }
 }
 
@@ -154,9 +159,11 @@ enum Next {
 struct Attempt<'a> {
     login: &'a Login<'a>,
     handle: &'a mut Handle<Client>,
-    agent: Option<sys::Agent>,
+    agent: Option<agent::Client>,
     /// Number of keys offered so far.
     offered: usize,
+    /// Whether the server has refused a key and kept the connection open.
+    has_refused_key: bool,
     /// Number of passwords sent so far.
     given: u32,
     tried: Vec<String>,
@@ -173,13 +180,26 @@ struct Attempt<'a> {
 pub(super) async fn log_in(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
-    agent: Option<sys::Agent>,
+    agent: Option<agent::Client>,
+) -> Result<String, ConnectError> {
+    tokio::select! {
+        result = try_methods(login, handle, agent) => result,
+        () = login.queue.idle_for(login.limit) => Err(login.timed_out()),
+        never = login.show_pending_messages() => match never {},
+    }
+}
+
+async fn try_methods(
+    login: &Login<'_>,
+    handle: &mut Handle<Client>,
+    agent: Option<agent::Client>,
 ) -> Result<String, ConnectError> {
     let mut attempt = Attempt {
         login,
         handle,
         agent,
         offered: 0,
+        has_refused_key: false,
         given: 0,
         tried: Vec::new(),
         accepted: None,
@@ -187,13 +207,13 @@ pub(super) async fn log_in(
         rsa: None,
         remedy: None,
     };
+    if attempt.is_accepted_without_key().await {
+        return Ok("nothing: the host asks for no key".to_owned());
+    }
     // Another round only starts after a partial success.
     for _ in 0..MAX_ROUNDS {
         match attempt.round().await {
-            Next::Done => {
-                let opened = attempt.accepted.take();
-                return Ok(opened.unwrap_or_else(|| "nothing: the host asks for no key".to_owned()));
-            }
+            Next::Done => return Ok(attempt.accepted.unwrap_or_default()),
             Next::Again => {}
             Next::Continue | Next::OtherMethod => break,
         }
@@ -205,11 +225,6 @@ impl Attempt<'_> {
     /// Tries each method once.
     async fn round(&mut self) -> Next {
         for method in self.login.order() {
-            if method != MethodKind::PublicKey
-                && let Next::Done = self.query_methods().await
-            {
-                return Next::Done;
-            }
             let is_wanted = |remaining: &MethodSet| remaining.contains(&method);
             if self.handle.is_closed() || !self.remaining.as_ref().is_none_or(is_wanted) {
                 continue;
@@ -227,27 +242,25 @@ impl Attempt<'_> {
         Next::OtherMethod
     }
 
-    /// Queries the server's methods if they are not yet known, to avoid sending a password
-    /// needlessly.
-    async fn query_methods(&mut self) -> Next {
-        if self.remaining.is_some() || self.handle.is_closed() {
-            return Next::Continue;
-        }
-        match self.handle.authenticate_none(self.login.user).await {
-            Ok(AuthResult::Success) => Next::Done,
+    /// Tries the method `none`, as OpenSSH does first. A server that needs no key accepts it, and
+    /// any other lists its methods, so that no password is sent needlessly.
+    async fn is_accepted_without_key(&mut self) -> bool {
+        let answer = self.handle.authenticate_none(self.login.user).await;
+        self.login.shared.pending_message.send_replace(None);
+        match answer {
+            Ok(AuthResult::Success) => return true,
             Ok(AuthResult::Failure {
                 remaining_methods, ..
-            }) => {
-                self.remaining = Some(remaining_methods).filter(|methods| !methods.is_empty());
-                Next::Continue
-            }
-            // Ignore the error: the next attempt will fail in the same way and report it.
-            Err(_error) => Next::Continue,
+            }) => self.remaining = Some(remaining_methods).filter(|methods| !methods.is_empty()),
+            // Ignore the error: the connection has ended, which `error` reports.
+            Err(_error) => {}
         }
+        false
     }
 
     /// Records the result of an attempt and decides the next step.
     fn record_result(&mut self, method: MethodKind, what: String, answer: Answer) -> Next {
+        self.login.shared.pending_message.send_replace(None);
         match answer {
             Answer::Accepted => {
                 self.accepted = Some(what);
@@ -271,6 +284,7 @@ impl Attempt<'_> {
                 if remaining.is_empty() {
                     return Next::OtherMethod;
                 }
+                self.has_refused_key |= method == MethodKind::PublicKey;
                 let can_continue = remaining.contains(&method);
                 self.remaining = Some(remaining);
                 match (is_partial, can_continue) {
@@ -313,7 +327,8 @@ impl Attempt<'_> {
                 return Answer::Skipped(why.to_owned());
             }
         }
-        let Some(mut signing_key) = SigningKey::new(&credential.signer, self.agent.as_mut()) else {
+        let (agent, queue) = (self.agent.as_mut(), self.login.queue);
+        let Some(mut signing_key) = SigningKey::new(&credential.signer, agent, queue) else {
             return Answer::Skipped("the agent is gone".to_owned());
         };
         let user = self.login.user;
@@ -513,14 +528,32 @@ impl Attempt<'_> {
         let has_only_offered_keys = self.offered > 0 && self.given == 0;
         if let Some(reason) = &ended
             && has_only_offered_keys
-            && (self.remaining.is_none() || message.is_some())
+            && (!self.has_refused_key || message.is_some())
         {
             let reason = message.unwrap_or_else(|| reason.clone());
             return ConnectError::LoginDenied { target, reason };
         }
         if let (None, Some(reason)) = (&self.remaining, &ended) {
             let reason = reason.clone();
-            return ConnectError::ResetBeforeAuth { target, reason };
+            return match message {
+                Some(reason) => ConnectError::LoginDenied { target, reason },
+                None => ConnectError::ResetBeforeAuth { target, reason },
+            };
+        }
+        if let Some(reason) = self.login.offer.lack_of_credentials.clone() {
+            return match self.login.offer.agent_fault.clone() {
+                Some(agent) => ConnectError::Agent {
+                    agent,
+                    user,
+                    target,
+                    tried: reason,
+                },
+                None => ConnectError::NoCredentials {
+                    user,
+                    target,
+                    reason,
+                },
+            };
         }
         let methods: Vec<String> = match &self.remaining {
             Some(methods) => methods.iter().map(name_of).collect(),

@@ -42,6 +42,8 @@ pub(super) struct Shared {
     channels: AtomicUsize,
     reason: Mutex<Option<String>>,
     login_message: Mutex<Option<String>>,
+    /// What the server has sent since it last answered an authentication request.
+    pub(super) pending_message: watch::Sender<Option<String>>,
 }
 
 impl Shared {

@@ -12,7 +12,7 @@ use super::algorithms::Algorithms;
 use super::channel::Shared;
 use super::host_key::{Accepted, HostKeyCheck};
 use super::wire::{CloseGuard, Wire};
-use crate::connect_error::server_message;
+use crate::connect_error::{server_message, server_request};
 use crate::connection::{ByteStream, ConnectError};
 use crate::observer::printable;
 
@@ -55,10 +55,13 @@ impl client::Handler for Client {
         Ok(true)
     }
 
-    /// PAM's reason for denying an account arrives as a banner.
+    /// PAM's reason for denying an account arrives as a banner, and so does a request to approve
+    /// the login.
     async fn auth_banner(&mut self, banner: &str, _: &mut Session) -> Result<(), Self::Error> {
         if let Some(message) = server_message(banner) {
             self.shared.set_login_message(message);
+            let request = server_request(banner);
+            self.shared.pending_message.send_replace(request);
         }
         Ok(())
     }

@@ -103,6 +103,15 @@ impl HostKeyCheck {
         }
         check.kinds.has_authority = !of(Marker::Authority, &recorded).is_empty()
             || !of(Marker::Authority, &plain).is_empty();
+        let options = &check.options;
+        let of_address = match options.address {
+            Some(address) => check.find(&known_hosts::name(&address.to_string(), options.port))?,
+            None => Vec::new(),
+        };
+        let mut entries = recorded.iter().chain(&plain).chain(&of_address);
+        check.kinds.is_first_use = options.strictness != Strictness::Known
+            && options.revoked.is_empty()
+            && entries.all(|entry| entry.marker == Marker::Authority);
         Ok(check)
     }
 

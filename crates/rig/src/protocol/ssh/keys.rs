@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use russh::keys::ssh_key::private::KeypairData;
-use russh::keys::{Certificate, PrivateKey, PublicKey, decode_secret_key};
+use russh::keys::{Algorithm, Certificate, PrivateKey, PublicKey, decode_secret_key};
 use secrecy::{ExposeSecret as _, SecretString};
 use zeroize::Zeroizing;
 
@@ -198,6 +197,37 @@ impl KeyFiles {
     }
 }
 
+/// Returns whether keys of this type live on a FIDO token.
+pub(super) fn is_security_key(algorithm: &Algorithm) -> bool {
+    matches!(
+        algorithm,
+        Algorithm::SkEd25519 | Algorithm::SkEcdsaSha2NistP256
+    )
+}
+
+/// Explains why a key cannot sign if only its public part can be read, and the agent lacks it.
+pub(super) fn not_in_agent(path: &Path, algorithm: &Algorithm) -> KeyFault {
+    if !is_security_key(algorithm) {
+        return KeyFault::Bad {
+            reason: "it is a public key, and the agent does not hold the private one".to_owned(),
+            hint: "add the key to your agent with `ssh-add`".to_owned(),
+        };
+    }
+    let is_public = path.extension().is_some_and(|it| it == "pub");
+    let private = if is_public {
+        &path.with_extension("")
+    } else {
+        path
+    };
+    KeyFault::Bad {
+        reason: "it is a security key, and the agent does not hold it".to_owned(),
+        hint: format!(
+            "add it to your agent with `ssh-add {}`, or use `openSSH:` instead of `ssh:`",
+            argument(private)
+        ),
+    }
+}
+
 /// Quotes a path for a command in a hint.
 fn argument(path: &Path) -> String {
     crate::shell::show([path.display().to_string().as_str()])
@@ -271,16 +301,14 @@ fn parse(text: &Zeroizing<String>, path: &Path) -> Result<KeyFile, KeyFault> {
     if trimmed.contains("-----BEGIN OPENSSH PRIVATE KEY-----") {
         let key = PrivateKey::from_openssh(trimmed)
             .map_err(|error| not_a_key(&format!("it cannot be read: {error}")))?;
+        // Such a file only refers to a key on a hardware token, so a passphrase would not help.
+        if is_security_key(&key.algorithm()) {
+            return Ok(KeyFile::Public(key.public_key().clone()));
+        }
         if key.is_encrypted() {
             return Ok(encrypted(Some(key.public_key().clone())));
         }
-        return Ok(match key.key_data() {
-            // The file only refers to a key on a hardware token, which the agent can access.
-            KeypairData::SkEd25519(_) | KeypairData::SkEcdsaSha2NistP256(_) => {
-                KeyFile::Public(key.public_key().clone())
-            }
-            _ => KeyFile::Ready(Arc::new(key)),
-        });
+        return Ok(KeyFile::Ready(Arc::new(key)));
     }
     if trimmed.contains("-----BEGIN ENCRYPTED PRIVATE KEY-----") {
         return Ok(encrypted(None));

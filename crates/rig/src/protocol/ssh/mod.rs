@@ -9,12 +9,13 @@
 //! | `config`, `configured_login`, `pattern`, `algorithms`, `strictness` | ssh_config |
 //! | `known_hosts`, `host_key`, `host_certificate`, `revoked` | host key verification |
 //! | `keys`, `legacy_pem`, `passwords` | key files, passphrases, passwords |
-//! | `offers`, `signing`, `auth` | key selection and user authentication |
+//! | `offers`, `agent`, `signing`, `auth` | key selection and user authentication |
 //! | `route`, `hop`, `dial`, `bastion`, `proxy_command` | the route to a host |
 //! | `handshake`, `wire`, `quick_ack` | the handshake and its underlying stream |
 //! | `connection`, `channel` | many processes and streams over one session |
 //! | `one_time_key` | keys for connections between hosts |
 
+mod agent;
 mod algorithms;
 mod auth;
 mod bastion;
@@ -59,8 +60,9 @@ pub use self::one_time_key::{KeyGenerationError, OneTimeKey};
 pub use self::passwords::{AskPassword, FixedPassword, PasswordQuestion};
 pub use self::pattern::matches as matches_pattern;
 
+use self::agent::{Agent, SigningQueue};
 use self::algorithms::Algorithms;
-use self::auth::{Agent, Login, PasswordSource};
+use self::auth::{Login, PasswordSource};
 use self::bastion::Bastions;
 use self::config::{AgentChoice, Document, HostConfig, HostQuery, LocalMachine, Reader};
 use self::connection::SshConnection;
@@ -73,12 +75,22 @@ use self::offers::{NamedBy, Offer, Sources};
 use self::passwords::Passwords;
 use self::route::Route;
 use super::handshakes::Handshakes;
+use super::pacing::Pacing;
 use super::target;
 use crate::connection::{
     ByteStream, ConnectError, Connection, ConnectionDetails, Connector, Endpoint, Intermediary,
-    SshEndpoint, Unprepared,
+    LoginNotices, SshEndpoint, Unprepared,
 };
 use crate::sys;
+
+/// The key files in `~/.ssh` that are offered if none is configured.
+const DEFAULT_KEYS: [&str; 5] = [
+    "id_ed25519",
+    "id_ecdsa",
+    "id_rsa",
+    "id_ed25519_sk",
+    "id_ecdsa_sk",
+];
 
 /// Timeouts for SSH connections.
 #[derive(Debug, Clone, Copy)]
@@ -175,9 +187,7 @@ impl SshOptions {
             local_host: "localhost".to_owned(),
             environment: BTreeMap::new(),
             match_exec: false,
-            default_identities: ["id_ed25519", "id_ecdsa", "id_rsa"]
-                .map(|name| own.join(name))
-                .to_vec(),
+            default_identities: DEFAULT_KEYS.map(|name| own.join(name)).to_vec(),
             has_terminal: false,
             passphrases: Arc::new(NoPassphrase),
             passwords: None,
@@ -204,7 +214,9 @@ struct Inner {
     known_hosts: Arc<KnownHosts>,
     keys: KeyFiles,
     passwords: Passwords,
+    signing_queue: SigningQueue,
     handshakes: Handshakes,
+    pacing: Pacing,
     bastions: Bastions,
     prepared: Mutex<Prepared>,
 }
@@ -243,6 +255,8 @@ impl SshConnector {
                 keys: KeyFiles::default(),
                 passwords: Passwords::default(),
                 handshakes: Handshakes::new(options.handshakes, options.handshakes_per_server),
+                signing_queue: SigningQueue::default(),
+                pacing: Pacing::default(),
                 bastions: Bastions::default(),
                 prepared: Mutex::default(),
                 options,
@@ -512,7 +526,7 @@ impl Inner {
             return (None, None);
         };
         let limit = self.options.timeouts.authentication;
-        match tokio::time::timeout(limit, auth::connect_agent(socket)).await {
+        match tokio::time::timeout(limit, Agent::connect(socket)).await {
             Ok(Ok(agent)) => (Some(agent), None),
             Ok(Err(reason)) => (None, Some(reason)),
             Err(_elapsed) => {
@@ -536,21 +550,9 @@ impl Inner {
             return Err(error);
         }
         if offer.credentials.is_empty() && !self.may_use_password(resolved) {
-            let (user, target) = (resolved.config.user.clone(), resolved.target());
+            // This is not an error yet, because the server may need no key.
             let reason = self.no_credentials_reason(resolved, &offer, agent.is_some());
-            return Err(match offer.agent_fault {
-                Some(agent) => ConnectError::Agent {
-                    agent,
-                    user,
-                    target,
-                    tried: reason,
-                },
-                None => ConnectError::NoCredentials {
-                    user,
-                    target,
-                    reason,
-                },
-            });
+            offer.lack_of_credentials = Some(reason);
         }
         Ok((agent, offer))
     }
@@ -600,12 +602,12 @@ impl Inner {
     async fn set_up(
         &self,
         stream: Box<dyn ByteStream>,
-        resolved: &Resolved,
+        route: &Route,
         keys: Option<(Option<Agent>, Offer)>,
         address: Option<IpAddr>,
         limit: Duration,
     ) -> Result<SshConnection, ConnectError> {
-        let timeouts = &self.options.timeouts;
+        let (resolved, timeouts) = (&route.resolved, &self.options.timeouts);
         let (config, target) = (&resolved.config, resolved.target());
         let is_proxied = address.is_none();
         let check = self.check(resolved, address)?;
@@ -635,6 +637,9 @@ impl Inner {
             methods: &config.methods,
             algorithms: &resolved.algorithms,
             offer: &offer,
+            queue: &self.signing_queue,
+            notices: &route.notices,
+            limit: timeouts.authentication,
             now: (self.options.clock)(),
             passwords: passwords.map(|ask| PasswordSource {
                 ask,
@@ -642,16 +647,7 @@ impl Inner {
             }),
         };
         let agent = agent.map(|agent| agent.client);
-        let logging_in = auth::log_in(&login, &mut session.handle, agent);
-        let opened_by = tokio::time::timeout(timeouts.authentication, logging_in)
-            .await
-            .unwrap_or_else(|_elapsed| {
-                Err(ConnectError::TimedOut {
-                    target: target.clone(),
-                    stage: "authentication",
-                    limit: timeouts.authentication,
-                })
-            })?;
+        let opened_by = auth::log_in(&login, &mut session.handle, agent).await?;
         let host_key = session.host_key.take();
         let details = ConnectionDetails {
             server: session.server.take(),
@@ -702,10 +698,19 @@ impl Inner {
 #[async_trait]
 impl Connector for SshConnector {
     async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Connection>, ConnectError> {
+        let notices = LoginNotices::default();
+        self.connect_with_notices(endpoint, notices).await
+    }
+
+    async fn connect_with_notices(
+        &self,
+        endpoint: &Endpoint,
+        notices: LoginNotices,
+    ) -> Result<Arc<dyn Connection>, ConnectError> {
         match endpoint {
             Endpoint::Ssh(endpoint) => {
                 let inner = Arc::clone(&self.inner);
-                let route = inner.route_to(endpoint)?;
+                let route = inner.route_with_notices(endpoint, &notices)?;
                 let connection = inner.connect(route).await?;
                 Ok(Arc::new(connection))
             }

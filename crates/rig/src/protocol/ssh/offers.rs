@@ -11,7 +11,9 @@ use russh::keys::{Algorithm, Certificate, HashAlg, PrivateKey};
 use zeroize::Zeroizing;
 
 use super::algorithms::Algorithms;
-use super::keys::{KeyFault, KeyFile, KeyFiles, certificate_at, public_beside};
+use super::keys::{
+    KeyFault, KeyFile, KeyFiles, certificate_at, is_security_key, not_in_agent, public_beside,
+};
 use crate::connection::ConnectError;
 use crate::protocol::beside;
 
@@ -126,6 +128,8 @@ pub(super) struct Offer {
     pub(super) skipped: Vec<String>,
     /// The error, if the configured agent is unavailable.
     pub(super) agent_fault: Option<String>,
+    /// Why there is neither a key nor a password to offer, if that is the case.
+    pub(super) lack_of_credentials: Option<String>,
     /// Encrypted keys that need a passphrase.
     pub(super) locked: Vec<(PathBuf, Arc<Zeroizing<String>>)>,
 }
@@ -230,16 +234,16 @@ fn load(
         Ok(KeyFile::Public(public)) => {
             let public = public.key_data().clone();
             let signer = of_agent(agent, &public);
-            if signer.is_none() && sources.named_by == NamedBy::Host {
-                return Err(ConnectError::KeyFile {
-                    path: path.to_owned(),
-                    reason: "it is a public key, and the agent does not hold the private one"
-                        .to_owned(),
-                    hint: "add the key to your agent with `ssh-add`".to_owned(),
-                });
-            }
-            if signer.is_none() {
-                skip("a public key that the agent does not hold");
+            let algorithm = public.algorithm();
+            match &signer {
+                Some(_) => {}
+                None if sources.named_by == NamedBy::Host => {
+                    return Err(not_in_agent(path, &algorithm).into_error(path));
+                }
+                None if is_security_key(&algorithm) => {
+                    skip("a security key: add it with `ssh-add`, or use `openSSH:`");
+                }
+                None => skip("a public key that the agent does not hold"),
             }
             (public, signer)
         }

@@ -14,7 +14,9 @@ use super::hop::Hop;
 use super::proxy_command::{self, Running};
 use super::quick_ack::QuickAck;
 use super::{Inner, Resolved, dial};
-use crate::connection::{ByteStream, ConnectError, Connection as _, Intermediary, SshEndpoint};
+use crate::connection::{
+    ByteStream, ConnectError, Connection as _, Intermediary, LoginNotices, SshEndpoint,
+};
 use crate::protocol::console::{self, Console, NeedsTerminal, PROMPT_TIMEOUT};
 use crate::protocol::handshakes::HandshakePermit;
 use crate::protocol::target;
@@ -37,6 +39,7 @@ pub(super) struct Route {
     pub(super) resolved: Resolved,
     /// The route to the previous hop.
     pub(super) before: Option<Arc<Route>>,
+    pub(super) notices: LoginNotices,
 }
 
 impl Inner {
@@ -46,10 +49,25 @@ impl Inner {
     ///
     /// Fails if ssh_config cannot be read or contains a ProxyJump cycle, which would deadlock.
     pub(super) fn route_to(&self, endpoint: &SshEndpoint) -> Result<Arc<Route>, ConnectError> {
-        self.route(Hop::to(endpoint), endpoint, MAX_HOPS)
+        self.route_with_notices(endpoint, &LoginNotices::default())
     }
 
-    fn route(&self, hop: Hop, to: &SshEndpoint, left: usize) -> Result<Arc<Route>, ConnectError> {
+    /// Like [`Inner::route_to`], with a receiver for the messages of all servers on the route.
+    pub(super) fn route_with_notices(
+        &self,
+        endpoint: &SshEndpoint,
+        notices: &LoginNotices,
+    ) -> Result<Arc<Route>, ConnectError> {
+        self.route(Hop::to(endpoint), endpoint, MAX_HOPS, notices)
+    }
+
+    fn route(
+        &self,
+        hop: Hop,
+        to: &SshEndpoint,
+        left: usize,
+        notices: &LoginNotices,
+    ) -> Result<Arc<Route>, ConnectError> {
         let resolved = self.resolve(&hop)?;
         let before = match (hop.before(&resolved.config.proxy), left) {
             (None, _) => None,
@@ -59,12 +77,13 @@ impl Inner {
                     most: MAX_HOPS,
                 });
             }
-            (Some(before), left) => Some(self.route(before, to, left - 1)?),
+            (Some(before), left) => Some(self.route(before, to, left - 1, notices)?),
         };
         Ok(Arc::new(Route {
             hop,
             resolved,
             before,
+            notices: notices.clone(),
         }))
     }
 
@@ -78,7 +97,10 @@ impl Inner {
             match prepared {
                 Some(Ok(connection)) if connection.is_open() => Ok(connection),
                 Some(Err(error)) => Err(error),
-                Some(Ok(_)) | None => self.connect_with(&route, None).await,
+                Some(Ok(_)) | None => {
+                    let attempt = self.connect_with(&route, None);
+                    self.pacing.attempt(&route.resolved.target(), attempt).await
+                }
             }
         }
         .boxed()
@@ -121,7 +143,7 @@ impl Inner {
             permit: _permit,
         } = self.transport(route, console).await?;
         let limit = console.map_or(self.handshake_limit(resolved), |_| PROMPT_TIMEOUT);
-        let set_up = self.set_up(stream, resolved, keys, address, limit);
+        let set_up = self.set_up(stream, route, keys, address, limit);
         let result = tokio::select! {
             result = set_up => result,
             NeedsTerminal = console::attend(console, proxy.as_ref().and_then(|it| it.process_id)) => {

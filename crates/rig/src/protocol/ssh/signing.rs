@@ -7,8 +7,8 @@ use russh::keys::ssh_key::private::KeypairData;
 use russh::keys::ssh_key::{self, Signature};
 use russh::keys::{HashAlg, PrivateKey, PublicKey};
 
+use super::agent::{self, SigningQueue};
 use super::offers::Signer;
-use crate::sys;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SignError {
@@ -34,18 +34,24 @@ pub(super) enum SigningKey<'a> {
     Key(&'a PrivateKey),
     Agent {
         identity: &'a AgentIdentity,
-        client: &'a mut sys::Agent,
+        client: &'a mut agent::Client,
+        queue: &'a SigningQueue,
     },
 }
 
 impl<'a> SigningKey<'a> {
     /// Returns the signing key for a credential, or `None` if the required agent is unavailable.
-    pub(super) fn new(signer: &'a Signer, agent: Option<&'a mut sys::Agent>) -> Option<Self> {
+    pub(super) fn new(
+        signer: &'a Signer,
+        agent: Option<&'a mut agent::Client>,
+        queue: &'a SigningQueue,
+    ) -> Option<Self> {
         Some(match signer {
             Signer::Key(key) => Self::Key(key),
             Signer::Agent(identity) => Self::Agent {
                 identity,
                 client: agent?,
+                queue,
             },
         })
     }
@@ -69,8 +75,13 @@ impl russh::Signer for SigningKey<'_> {
     ) -> Result<Vec<u8>, Self::Error> {
         match self {
             Self::Key(key) => Ok(sign(key, hash, data)?),
-            Self::Agent { identity, client } => {
-                let signed = client.sign_request(identity, hash, data).await;
+            Self::Agent {
+                identity,
+                client,
+                queue,
+            } => {
+                let request = client.sign_request(identity, hash, data);
+                let signed = queue.in_turn(request).await;
                 signed.map_err(|error| match error {
                     russh::keys::Error::AgentFailure => SignError::Refused,
                     other => SignError::Agent(other),

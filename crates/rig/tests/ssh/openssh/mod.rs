@@ -5,10 +5,12 @@
 //! | `channels` | processes, streams, commands, lost connections |
 //! | `connecting` | ssh_config, login, host keys, connection errors |
 //! | `refusals` | the reasons and hints of refused logins, with both clients |
+//! | `unusual_logins` | no key, approvals and hardware tokens, with both clients |
 
 mod channels;
 mod connecting;
 mod refusals;
+mod unusual_logins;
 
 use std::fs;
 use std::path::PathBuf;
