@@ -23,6 +23,9 @@ const FORMAT_KEY: &str = "format";
 /// The error from parsing an ownership record.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
+    /// Earlier releases did not sync the record, so a power cut could leave it without content.
+    #[error("it is empty")]
+    Empty,
     #[error("it is damaged")]
     Damaged(#[source] serde_json::Error),
     /// A newer version of launchpad wrote the record.
@@ -83,6 +86,9 @@ impl Owned {
     ///
     /// Fails if the record is corrupt or has a newer format. Do not treat such a record as empty.
     pub fn parse(text: &str) -> Result<Self, Unreadable> {
+        if text.chars().all(|c| c == '\0' || c.is_whitespace()) {
+            return Err(Unreadable::Empty);
+        }
         let mut owned: Self = serde_json::from_str(text).map_err(Unreadable::Damaged)?;
         match owned.other.remove(FORMAT_KEY) {
             Some(format) if format.as_u64().is_none_or(|format| format > FORMAT) => {
@@ -178,8 +184,11 @@ mod tests {
 
     #[test]
     fn a_corrupt_record_is_an_error() {
-        for text in ["", "{\"environment\": [", "{\"packages\": \"docker-ee\"}"] {
+        for text in ["{\"environment\": [", "{\"packages\": \"docker-ee\"}"] {
             assert!(matches!(Owned::parse(text), Err(Unreadable::Damaged(_))));
+        }
+        for text in ["", "\0\0"] {
+            assert!(matches!(Owned::parse(text), Err(Unreadable::Empty)));
         }
     }
 

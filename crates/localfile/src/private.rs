@@ -118,11 +118,16 @@ pub fn persist(temporary: NamedTempFile, place: &Path) -> io::Result<()> {
         // Only root may give a file away.
         let _ = sys::copy_owner(&old, temporary.as_file());
     }
+    rename_durably(temporary, place)
+}
+
+/// Renames a file so that it survives a power cut, as do earlier renames in the same directory.
+fn rename_durably(temporary: NamedTempFile, place: &Path) -> io::Result<()> {
     temporary.as_file().sync_all()?;
-    temporary
-        .persist(place)
-        .map(drop)
-        .map_err(|error| error.error)
+    temporary.persist(place)?;
+    // Windows and some network file systems cannot sync a directory.
+    let _ = File::open(place.with_file_name(".")).and_then(|directory| directory.sync_all());
+    Ok(())
 }
 
 /// A temporary directory that will replace `target`. It is removed with its contents on drop.
@@ -273,9 +278,7 @@ pub fn recreate_file(path: &Path, content: &[u8]) -> Result<(), PrivateError> {
     let written = temp_file_beside(path).and_then(|mut temporary| {
         temporary.write_all(content)?;
         sys::set_mode(temporary.as_file(), PRIVATE)?;
-        temporary.as_file().sync_all()?;
-        temporary.persist(path)?;
-        Ok(())
+        rename_durably(temporary, path)
     });
     written.map_err(cannot("write", path))
 }

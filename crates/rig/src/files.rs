@@ -209,3 +209,35 @@ fn write_command(spec: &FileSpec<'_>, sum: &str) -> Command {
 fn looks_secret(spec: &FileSpec<'_>) -> bool {
     spec.mode.ends_with("00")
 }
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
+    use super::WRITE;
+
+    #[test]
+    fn syncs_the_content_before_the_rename_and_the_directory_after_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, own) = (
+            directory.path().join("file"),
+            directory.path().metadata().unwrap(),
+        );
+        let trace = r#"
+            sync() { echo "sync $(stat -c %F "$2")"; command sync "$@"; }
+            mv() { echo mv; command mv "$@"; }
+        "#;
+
+        let output = std::process::Command::new("sh")
+            .args(["-c", &format!("{trace}\necho new | {{\n{WRITE}}}"), "sh"])
+            .arg(&path)
+            .args(["0600", &format!("{}:{}", own.uid(), own.gid())])
+            .arg(crate::hash::sha256("new\n"))
+            .output()
+            .unwrap();
+
+        let calls = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(calls, "sync regular file\nmv\nsync directory\nwritten\n");
+    }
+}

@@ -23,4 +23,6 @@ else
 fi
 mkdir -p "$(dirname "$2")"
 install -m 0644 "$temp/keyring" "$2.launchpad-new"
+sync "$2.launchpad-new"
 mv -f "$2.launchpad-new" "$2"
+sync "$(dirname "$2")" 2>/dev/null || :

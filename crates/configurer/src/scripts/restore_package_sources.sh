@@ -8,7 +8,9 @@ shift
 for file; do
   if [ -e "$saved/${file##*/}" ]; then
     cp -p "$saved/${file##*/}" "$file.launchpad-new"
+    sync "$file.launchpad-new"
     mv -f "$file.launchpad-new" "$file"
+    sync "${file%/*}" 2>/dev/null || :
   else
     rm -f -- "$file"
   fi

@@ -9,6 +9,7 @@ shift
 umask 077
 mkdir -p "$saved.new"
 for file; do
-  [ ! -e "$file" ] || cp -p "$file" "$saved.new/"
+  [ ! -e "$file" ] || { cp -p "$file" "$saved.new/"; sync "$saved.new/${file##*/}"; }
 done
 mv "$saved.new" "$saved"
+sync "$saved" "${saved%/*}" 2>/dev/null || :

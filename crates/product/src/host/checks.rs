@@ -227,14 +227,21 @@ pub(crate) fn kubernetes_network(run: &Run, id: HostId, facts: &Facts) -> Option
 /// files from the administrator's.
 pub(crate) fn record(id: HostId, facts: &Facts) -> Option<Finding> {
     let why = facts.files.unreadable_record.as_ref()?;
+    let way_out = if *why == configurer::owned::Unreadable::Empty.to_string() {
+        "a power cut can cause this: delete the empty file on the host, and run the command again"
+    } else {
+        "restore the file from a backup, or use a newer version of launchpad"
+    };
     Some(CheckId::OwnershipRecord.error(
         id,
         format!(
             "cannot read {}, where launchpad records what it created on this host: {why}",
             facts.paths().record
         ),
-        "restore the file from a backup, or use a newer version of launchpad; without the file, \
-         `reset` does not remove what launchpad created on this host",
+        format!(
+            "{way_out}; without the file, `reset` does not remove what launchpad created on this \
+             host"
+        ),
     ))
 }
 

@@ -51,7 +51,9 @@ if [ "$arrived" != "$sent" ]; then
 ' "$arrived"
   exit 45
 fi
+sync -- "$temp"
 chmod "$mode" "$temp"
 mv -f -- "$temp" "$path"
+sync -- "$dir" 2>/dev/null || :
 printf 'written %s
 ' "$path"

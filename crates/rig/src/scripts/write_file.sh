@@ -33,8 +33,11 @@ replace() {
   [ ! -f "$path" ] || cp -a -- "$path" "$new" || return
   cat > "$new" || return
   has_content "$new" || { echo 'the content arrived incomplete' >&2; return 1; }
+  # Otherwise, a power cut can keep the rename and lose the content.
+  sync -- "$new" || return
   set_attributes "$new" || return
-  mv -f -- "$new" "$path" 2>/dev/null || { cat < "$new" > "$path" && set_attributes "$path"; }
+  mv -f -- "$new" "$path" 2>/dev/null ||
+    { cat < "$new" > "$path" && sync -- "$path" && set_attributes "$path"; }
 }
 if is_current; then
   cat > /dev/null
@@ -53,6 +56,8 @@ trap 'tidy; exit 1' HUP INT TERM PIPE
 [ ! -e "$temp" ] || rm -rf -- "$temp"
 # On a shared file system, another host may have written the file, and removed this copy.
 replace || is_current
+# Some file systems cannot sync a directory.
+sync -- "$dir/" 2>/dev/null || :
 # This includes the copies of killed writes.
 rm -rf -- "$dir/.$name".launchpad-[0-9]* || :
 echo written

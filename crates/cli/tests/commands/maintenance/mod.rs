@@ -1,5 +1,6 @@
 //! Tests how nodes are taken out of service, and returned to it.
 
+mod busy_hosts;
 mod disturbed_upgrades;
 mod drains;
 mod hooks;

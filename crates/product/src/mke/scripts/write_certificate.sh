@@ -9,6 +9,8 @@ temporary="$dir/.$name.$$"
 trap 'rm -f "$temporary"' EXIT HUP INT TERM
 cat > "$temporary"
 chmod 0600 "$temporary"
+sync "$temporary"
 mv "$temporary" "$dir/$name"
+sync "$dir" 2>/dev/null || :
 trap - EXIT
 sha256sum < "$dir/$name"
