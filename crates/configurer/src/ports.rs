@@ -1,6 +1,7 @@
 //! Tests ports between hosts: the input and output of the test script, and firewall hints.
 
 use std::fmt;
+use std::net::IpAddr;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
@@ -125,24 +126,42 @@ fn port_of(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok()
 }
 
-/// Returns a command line that root can run to open the ports in the firewall.
-pub fn allow(firewall: Firewall, ports: &[Port]) -> String {
-    match firewall {
-        Firewall::Firewalld => {
-            let flags = ports.iter().map(|port| format!(" --add-port={port}"));
-            let flags: String = flags.collect();
-            format!("firewall-cmd --permanent{flags} && firewall-cmd --reload")
-        }
-        Firewall::Ufw => {
-            let rules = [(Protocol::Tcp, "tcp"), (Protocol::Udp, "udp")];
-            let rules = rules.into_iter().filter_map(|(protocol, name)| {
-                let of_it = ports.iter().filter(|port| port.protocol == protocol);
-                let numbers: Vec<String> = of_it.map(|port| port.number.to_string()).collect();
-                (!numbers.is_empty()).then(|| format!("ufw allow {}/{name}", numbers.join(",")))
-            });
-            rules.collect::<Vec<_>>().join(" && ")
-        }
-    }
+/// Returns a command line that root can run to open the ports to `sources`, and to nothing else.
+/// Without a list, the command takes addresses or networks from the variable `NODES`.
+pub fn allow(firewall: Firewall, ports: &[Port], sources: Option<&[IpAddr]>) -> String {
+    let sources = sources.map_or("${NODES:?}".to_owned(), |sources| {
+        let addresses: Vec<_> = sources.iter().map(IpAddr::to_string).collect();
+        addresses.join(" ")
+    });
+    let rules = match firewall {
+        Firewall::Firewalld => firewalld_rules(ports),
+        Firewall::Ufw => ufw_rules(ports),
+    };
+    format!("for ip in {sources}; do {rules}; done")
+}
+
+/// Adds each rule to the running and to the stored settings. A reload would remove the engine's
+/// rules for published ports.
+fn firewalld_rules(ports: &[Port]) -> String {
+    let ports: Vec<_> = ports.iter().map(Port::to_string).collect();
+    format!(
+        "case $ip in *:*) v=6;; *) v=4;; esac; for p in {}; do \
+         r=\"rule family=ipv$v source address=$ip port port=${{p%/*}} protocol=${{p#*/}} accept\"; \
+         firewall-cmd --add-rich-rule=\"$r\"; \
+         firewall-cmd --permanent --add-rich-rule=\"$r\"; done",
+        ports.join(" ")
+    )
+}
+
+fn ufw_rules(ports: &[Port]) -> String {
+    let rules = [(Protocol::Tcp, "tcp"), (Protocol::Udp, "udp")];
+    let rules = rules.into_iter().filter_map(|(protocol, name)| {
+        let of_it = ports.iter().filter(|port| port.protocol == protocol);
+        let numbers: Vec<String> = of_it.map(|port| port.number.to_string()).collect();
+        let list = numbers.join(",");
+        (!list.is_empty()).then(|| format!("ufw allow from $ip to any port {list} proto {name}"))
+    });
+    rules.collect::<Vec<_>>().join("; ")
 }
 
 /// A host firewall for which launchpad can suggest commands.
@@ -231,18 +250,51 @@ mod tests {
         }
     }
 
+    /// Returns the calls that a shell makes for the command that opens two ports.
+    #[cfg(unix)]
+    fn calls(firewall: Firewall, sources: Option<&[IpAddr]>) -> Vec<String> {
+        let command = allow(firewall, &[Port::tcp(2377), Port::udp(4789)], sources);
+        let aliases = "alias ufw=echo firewall-cmd=echo";
+        let output = std::process::Command::new("sh")
+            .args(["-c", &format!("{aliases}\n{command}")])
+            .env_remove("NODES")
+            .output();
+        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        text.lines().map(str::to_owned).collect()
+    }
+
     #[test]
-    fn formats_commands_for_firewalld_and_ufw() {
-        let ports = [Port::tcp(2377), Port::tcp(7946), Port::udp(7946)];
+    #[cfg(unix)]
+    fn opens_ports_only_to_the_sources_and_does_not_reload_firewalld() {
+        let sources = ["10.0.0.1", "fd00::2"].map(|address| address.parse().unwrap());
+
+        let ufw = calls(Firewall::Ufw, Some(&sources[..1]));
+        let firewalld = calls(Firewall::Firewalld, Some(&sources));
 
         assert_eq!(
-            allow(Firewall::Firewalld, &ports),
-            "firewall-cmd --permanent --add-port=2377/tcp --add-port=7946/tcp --add-port=7946/udp && \
-             firewall-cmd --reload"
+            ufw,
+            [
+                "allow from 10.0.0.1 to any port 2377 proto tcp",
+                "allow from 10.0.0.1 to any port 4789 proto udp"
+            ]
         );
-        assert_eq!(
-            allow(Firewall::Ufw, &ports),
-            "ufw allow 2377,7946/tcp && ufw allow 7946/udp"
-        );
+        let mut expected = Vec::new();
+        for source in [
+            "ipv4 source address=10.0.0.1",
+            "ipv6 source address=fd00::2",
+        ] {
+            for port in ["2377 protocol=tcp", "4789 protocol=udp"] {
+                let flag = format!("--add-rich-rule=rule family={source} port port={port} accept");
+                expected.extend([flag.clone(), format!("--permanent {flag}")]);
+            }
+        }
+        assert_eq!(firewalld, expected);
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn opens_nothing_until_the_sources_are_set() {
+        assert!(calls(Firewall::Ufw, None).is_empty());
+        assert!(calls(Firewall::Firewalld, None).is_empty());
     }
 }

@@ -1,6 +1,7 @@
 //! Pure functions that turn test results into a list of closed ports, with hints for opening them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use configurer::ports::{Firewall, Port, Protocol, allow};
 use phase::{Failure, HostId};
@@ -11,6 +12,8 @@ use crate::ports::{FORCE_PORTS, Peer, is_for_monitoring};
 
 /// Maximum number of hosts that a message lists by name. Larger groups are shown as a count.
 const MAX_NAMED_HOSTS: usize = 3;
+/// Maximum number of addresses in a command for a firewall.
+const MAX_SOURCES: usize = 20;
 
 /// Ports of a host that other hosts cannot reach.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -165,19 +168,29 @@ fn closed(
             host: peer.id,
             from: from.iter().map(|place| peers[*place].id).collect(),
             is_required: of_group().any(|it| it.is_required),
-            failure: failure.hint(firewall_hint(peer.firewall, &closed)),
+            failure: failure.hint(firewall_hint(peer.firewall, &closed, peers)),
             ports: closed,
         }
     });
     groups.collect()
 }
 
-fn firewall_hint(firewall: Option<Firewall>, ports: &[Port]) -> String {
+fn firewall_hint(firewall: Option<Firewall>, ports: &[Port], peers: &[Peer]) -> String {
     match firewall {
-        Some(firewall) => format!(
-            "{firewall} runs on the host; open the ports there, as root: {}",
-            allow(firewall, ports)
-        ),
+        Some(firewall) => {
+            // The host's own address is included, so that all hosts get the same command.
+            let listed = Some(peers).filter(|peers| peers.len() <= MAX_SOURCES);
+            let sources: Option<Vec<IpAddr>> =
+                listed.and_then(|peers| peers.iter().map(|it| it.address.parse().ok()).collect());
+            let first = match sources {
+                Some(_) => "",
+                None => "set `NODES` to the addresses or the network of the hosts, and ",
+            };
+            format!(
+                "{firewall} runs on the host; {first}open the ports there, as root: {}",
+                allow(firewall, ports, sources.as_deref())
+            )
+        }
         None => "allow the ports between the hosts: in their security group, in any firewall \
                  between them, or in the rules of the host (`nft list ruleset`). If the hosts have \
                  several networks, set `privateInterface`"
@@ -353,8 +366,7 @@ mod tests {
         let tested = judge(&peers, &routes, &reports, &|id| format!("h{}", id.0));
 
         let hint = tested.closed[0].failure.hint.clone().unwrap();
-        assert!(hint.ends_with(
-            "firewall-cmd --permanent --add-port=2377/tcp --add-port=4789/udp && firewall-cmd --reload"
-        ));
+        assert!(hint.contains("as root: for ip in 10.0.0.0 10.0.0.1; do "));
+        assert!(hint.contains("2377/tcp 4789/udp") && hint.contains("firewall-cmd"));
     }
 }
