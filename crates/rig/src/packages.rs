@@ -22,7 +22,8 @@ pub enum Manager {
 /// `DPkg::Lock::Timeout` does not apply to that lock.
 const APT_UPDATE: &str = include_str!("scripts/apt_update.sh");
 
-/// Completes an interrupted dpkg run, or waits for one that is in progress.
+/// Completes an interrupted dpkg run, or waits for one that is in progress. Edited configuration
+/// files are kept.
 const APT_REPAIR: &str = include_str!("scripts/apt_repair.sh");
 
 /// Installs packages (`name` or `name=version`).

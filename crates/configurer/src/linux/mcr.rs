@@ -320,6 +320,9 @@ mod tests {
                  *) apt-get install -s -q ${places-} \"$@\" >/dev/null 2>&1 && exit 0 ;;",
                 "install packages \
                  [apt-utils socat iputils-ping containerd.io docker-ee-cli docker-ee] \
+                 if apt-get -y -q --reinstall --no-remove -o DPkg::Lock::Timeout=300 \\ ; \
+                 echo \"$name is half unpacked: \
+                 run \\`apt-get install --reinstall $name\\` as root\" >&2 ; \
                  exec apt-get install -y -q -o DPkg::Lock::Timeout=300 \\",
                 "start the engine [] ",
             ]
