@@ -6,13 +6,15 @@ use std::time::Duration;
 use config::Endpoint;
 use configurer::Boot;
 use phase::{Context, Failure, HostId, Polled, Polling};
-use rig::Host;
+use rig::CommandError;
 
 use crate::run::failure::{Classify as _, explain};
 use crate::run::{ClusterDomain, lock};
 
 /// Timeout for a reboot. Servers test their memory, and Windows installs updates while it boots.
 const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// Timeout for a shutdown inhibitor, as for the lock of a package manager.
+const INHIBITOR_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Reboots a host unless it is already rebooting, and waits for it to come back up. Refuses to
 /// reboot the machine on which launchpad is running.
@@ -29,7 +31,7 @@ pub(crate) async fn reboot(
     let host = cx.run.host(id)?;
     lock::across_reboot(cx, id, async {
         cx.progress(id, "rebooting");
-        let is_requested = AtomicBool::new(has_begun || request(host, booted).await?);
+        let is_requested = AtomicBool::new(has_begun || request(cx, id, booted).await?);
         // The connection does not survive the reboot.
         host.close().await;
         let what = "the host to be back after its reboot";
@@ -38,7 +40,7 @@ pub(crate) async fn reboot(
             match asked.map(|output| Boot::read(&output.stdout_text())) {
                 Ok(Some(now)) if now.is_after(booted) => return Ok(Polled::Done(())),
                 Ok(_) if is_requested.load(Ordering::Relaxed) => {}
-                Ok(_) => is_requested.store(request(host, booted).await?, Ordering::Relaxed),
+                Ok(_) => is_requested.store(request(cx, id, booted).await?, Ordering::Relaxed),
                 Err(error) if error.is_persistent() => {
                     // A login that was refused in part can leave a useless connection open.
                     host.close().await;
@@ -57,17 +59,30 @@ pub(crate) async fn reboot(
 
 /// Requests a reboot, and returns whether the host has confirmed it. If the connection ends first,
 /// either the host is going down, or the request has not reached it.
-async fn request(host: &Host, booted: &Boot) -> Result<bool, Failure> {
-    match host.run(booted.request_reboot()).await {
-        Ok(_) => Ok(true),
-        Err(error)
-            if error
-                .exited()
-                .is_some_and(|(_, status, _)| status.code().is_some()) =>
-        {
-            Err(explain("cannot reboot the host", &error))
-        }
-        Err(error) if error.is_connection_lost() || error.exited().is_some() => Ok(false),
-        Err(error) => Err(explain("cannot reboot the host", &error)),
+async fn request(cx: &Context<ClusterDomain>, id: HostId, booted: &Boot) -> Result<bool, Failure> {
+    let host = cx.run.host(id)?;
+    let what = "the host to allow its reboot";
+    let answer = cx.wait_until(id, what, Polling::until(INHIBITOR_TIMEOUT), || async {
+        let answer = host.run(booted.request_reboot()).await;
+        Ok(match answer.as_ref().err().and_then(inhibitor) {
+            Some(message) => Polled::NotYet(message.to_owned()),
+            None => Polled::Done(answer),
+        })
+    });
+    let hint = "see `systemd-inhibit --list` on the host, and wait until that program has finished";
+    let Err(error) = answer.await.map_err(|failure| failure.hint(hint))? else {
+        return Ok(true);
+    };
+    let status = error.exited().map(|(_, status, _)| status.code());
+    if status == Some(None) || error.is_connection_lost() {
+        return Ok(false);
     }
+    Err(explain("cannot reboot the host", &error))
+}
+
+/// Returns the message of systemd if a program has blocked the shutdown. Since systemd 257, that
+/// applies to root, too, and apt does it while it installs packages.
+fn inhibitor(error: &CommandError) -> Option<&str> {
+    let (_, _, stderr) = error.exited()?;
+    stderr.lines().find(|line| line.contains("inhibit"))
 }
