@@ -79,6 +79,10 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
             step.notices.extend(plain_upgrade(start));
         }
         if step.has(Effect::ForcesSwarm) {
+            step.notices.push(format!(
+                "Outage: the containers of services on {} stop, and the swarm starts new ones.",
+                step.host
+            ));
             step.notices.extend(other_survivors(start, &step.host));
         }
         if step.has(Effect::RestoresSwarm) {
