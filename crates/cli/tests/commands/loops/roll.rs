@@ -46,7 +46,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         plan.end(&cluster.fleet).await;
         // `apply` starts an engine that a fault has stopped.
         repeat_until_done(&cluster, &["apply"]).await?;
-        if seed % 4 == 0 || first.status == 0 {
+        if seed.is_multiple_of(4) || first.status == 0 {
             repeat_until_done(&cluster, &line(&cluster, &[])).await
         } else {
             resume(&cluster, &first).await

@@ -66,7 +66,11 @@ pub(crate) fn has_failed_command(node: &Node) -> bool {
 /// there first.
 pub(crate) fn failed_commands(hosts: &Hosts) -> Vec<Finding> {
     let is_roll = matches!(hosts.run.inputs.job, Job::Roll(_));
-    let agenda = is_roll.then(|| Agenda::of(hosts)).unwrap_or_default();
+    let agenda = if is_roll {
+        Agenda::of(hosts)
+    } else {
+        Agenda::default()
+    };
     let finding = |(host, id, node): (HostId, &str, &Node)| {
         let origin = labels::failed_command(node)?;
         if agenda.runs_command(host) && !hosts.run.roll().command.is_empty() {

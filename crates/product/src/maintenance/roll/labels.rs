@@ -13,6 +13,7 @@ use serde_json::json;
 
 use crate::facts::{LABEL_DRAINED, Node};
 use crate::run::{Hosts, Run};
+use crate::swarm::configured_labels::Labels;
 use crate::workloads::has_unfinished_command;
 
 /// The start of the label of a node that a roll has yet to finish. The digest of the command
@@ -111,13 +112,15 @@ pub(super) struct Rolls<'h> {
 
 impl<'h> Rolls<'h> {
     pub(super) fn of(hosts: &'h Hosts) -> Self {
-        Self::read(&hosts.cluster.nodes, now(&hosts.run))
+        let nodes = hosts.cluster.nodes.iter();
+        let labels = nodes.map(|(id, node)| (id.as_str(), &node.labels));
+        Self::read(labels, now(&hosts.run))
     }
 
-    fn read(nodes: &'h BTreeMap<String, Node>, now: Timestamp) -> Self {
+    fn read(nodes: impl IntoIterator<Item = (&'h str, &'h Labels)>, now: Timestamp) -> Self {
         let mut all = BTreeMap::<_, PendingNodes<'_>>::new();
-        for (id, node) in nodes {
-            for (key, value) in pending_labels(node) {
+        for (id, labels) in nodes {
+            for (key, value) in pending_labels(labels) {
                 let pending = serde_json::from_str(value).unwrap_or_default();
                 all.entry(key.as_str()).or_default().insert(id, pending);
             }
@@ -141,13 +144,14 @@ pub(super) fn failed_command(node: &Node) -> Option<Origin> {
     // Releases before 0.8 have noted this only in the record of the drain.
     let is_marked = node.labels.contains_key(LABEL_DRAINED)
         && has_unfinished_command(node)
-        && pending_labels(node).next().is_none();
+        && pending_labels(&node.labels).next().is_none();
     is_marked.then(Origin::default)
 }
 
-fn pending_labels(node: &Node) -> impl Iterator<Item = (&String, &String)> {
-    let labels = node.labels.iter();
-    labels.filter(|(key, _)| key.starts_with(PENDING_PREFIX))
+fn pending_labels(labels: &Labels) -> impl Iterator<Item = (&String, &String)> {
+    labels
+        .iter()
+        .filter(|(key, _)| key.starts_with(PENDING_PREFIX))
 }
 
 fn now(run: &Run) -> Timestamp {
@@ -164,22 +168,15 @@ mod tests {
     const KEY: &str = "com.mirantis.launchpad.roll.0123abcd";
     const CHANGED: &str = r#"{"run_id":"82dc2892","operator":"ops@ci","started_at":"2027-01-04T10:00:00Z","reboots":true,"stage":"changed","boot_id":"b1"}"#;
 
-    fn nodes(values: &[&str]) -> BTreeMap<String, Node> {
-        let node = |(index, value): (usize, &&str)| {
-            let node = Node {
-                labels: [(KEY.to_owned(), (*value).to_owned())].into(),
-                ..Node::default()
-            };
-            (format!("n{index}"), node)
-        };
-        values.iter().enumerate().map(node).collect()
+    fn labels(value: &str) -> Labels {
+        [(KEY.to_owned(), value.to_owned())].into()
     }
 
     #[test]
     fn the_stored_format_is_read_and_written_unchanged() {
-        let nodes = nodes(&[CHANGED]);
+        let labels = labels(CHANGED);
 
-        let rolls = Rolls::read(&nodes, "2027-01-04T11:00:00Z".parse().unwrap());
+        let rolls = Rolls::read([("n0", &labels)], "2027-01-04T11:00:00Z".parse().unwrap());
 
         let pending = &rolls.unfinished[KEY]["n0"];
         let boot_id = "b1".to_owned();
@@ -189,9 +186,10 @@ mod tests {
 
     #[test]
     fn a_roll_expires_five_days_after_its_latest_start() {
-        let later = CHANGED.replace("01-04", "01-06");
-        let nodes = nodes(&[CHANGED, &later]);
-        let read = |now: &str| Rolls::read(&nodes, now.parse().unwrap());
+        let first = labels(CHANGED);
+        let later = labels(&CHANGED.replace("01-04", "01-06"));
+        let nodes = [("n0", &first), ("n1", &later)];
+        let read = |now: &str| Rolls::read(nodes, now.parse().unwrap());
 
         assert_eq!(read("2027-01-11T09:59:59Z").unfinished[KEY].len(), 2);
         assert_eq!(read("2027-01-11T10:00:01Z").expired[KEY].len(), 2);
@@ -199,9 +197,9 @@ mod tests {
 
     #[test]
     fn a_damaged_label_does_not_count_as_progress() {
-        let nodes = nodes(&[r#"{"stage":"chan"#]);
+        let labels = labels(r#"{"stage":"chan"#);
 
-        let rolls = Rolls::read(&nodes, Timestamp::MAX);
+        let rolls = Rolls::read([("n0", &labels)], Timestamp::MAX);
 
         assert_eq!(rolls.unfinished[KEY]["n0"].stage, Stage::Labelling);
     }
