@@ -103,25 +103,34 @@ fn scripts_of_the_ci_guide_install_a_cluster_and_detect_no_drift() {
     let file = up.path("launchpad.yaml");
     let config = std::fs::read_to_string(&file).unwrap();
     std::fs::write(file, config.replace("placeholder", "${MKE_ADMIN_PASSWORD}")).unwrap();
-    let blocks = include_str!("../../../../docs/automation.md").split("```sh\n");
-    let script: String = blocks
-        .skip(1)
-        .filter_map(|it| it.split("```").next())
-        .collect();
+    let guide = include_str!("../../../../docs/automation.md");
+    let (pipeline, monitor) = guide.split_once("## Monitor the cluster").unwrap();
     let program = PathBuf::from(binary::BINARY);
+    let run = |first: &str, part: &str| {
+        let blocks = part.split("```sh\n").skip(1);
+        let script: String = blocks.filter_map(|it| it.split("```").next()).collect();
+        Command::new("sh")
+            .args(["-ec", &format!("{first}\n{script}")])
+            .env_clear()
+            .env("HOME", up.home.path())
+            .env(
+                "PATH",
+                format!("{}:/usr/bin:/bin", program.parent().unwrap().display()),
+            )
+            .current_dir(up.path(""))
+            .output()
+            .unwrap()
+    };
+    let pager = "export MKE_ADMIN_PASSWORD=placeholder
+        echo 'echo \"$1\" >paged' >page.sh; chmod +x page.sh";
 
-    let ran = Command::new("sh")
-        .args(["-ec", &script])
-        .env_clear()
-        .env("HOME", up.home.path())
-        .env(
-            "PATH",
-            format!("{}:/usr/bin:/bin", program.parent().unwrap().display()),
-        )
-        .current_dir(up.path(""))
-        .output()
-        .unwrap();
+    let ran = run("", pipeline);
+    let monitored = run(pager, monitor);
 
+    // The new cluster has no backup.
+    assert_eq!(monitored.status.code(), Some(1));
+    let paged = std::fs::read_to_string(up.path("paged")).unwrap();
+    assert!(paged.contains("warning"), "{paged}");
     assert!(ran.status.success(), "{}", text(&ran.stderr));
     assert!(text(&ran.stdout).ends_with("the cluster matches the configuration\n"));
     let plan = std::fs::read_to_string(up.path("plan.txt")).unwrap();

@@ -624,7 +624,7 @@ END
         plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=1")),
     },
     Fault {
-        name: "command-repeated",
+        name: "resume-repeats-command",
         case: "hard/swarm-resume",
         moment: "resumed",
         about: "a host runs the command a second time",

@@ -100,7 +100,7 @@ async fn plan_warns_while_another_run_holds_the_lock() {
     tokio::time::sleep(phase::lock::STALE_AFTER * 2).await;
     let after = run(&fleet, CONFIG, "plan").await;
 
-    let warning = "WARN  `anna@ci` is running `launchpad apply` on this cluster since noon";
+    let warning = "WARN  `anna@ci` has been running `launchpad apply` on this cluster since noon";
     assert!(during.stderr.contains(warning), "{}", during.stderr);
     assert!(!after.stderr.contains("anna"), "{}", after.stderr);
 }

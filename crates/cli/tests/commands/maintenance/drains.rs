@@ -68,8 +68,10 @@ async fn failed_upgrade_reports_that_the_node_stays_drained() {
     tokio::time::sleep(Duration::from_secs(60)).await;
     let plan = run(&hosts, &config, "plan --allow-unreachable 1").await;
 
-    for ran in [failed, plan] {
-        let named = "the node `w1` stays drained";
+    for (ran, named) in [
+        (failed, "10.77.1.11: the node `w1` stays drained"),
+        (plan, "the node `w1` (host 10.77.1.11) stays drained"),
+    ] {
         assert!(ran.stderr.contains(named), "{}", ran.stderr);
     }
 }
