@@ -13,6 +13,7 @@
 //! | `settings` | `daemon.json`, the engine's service, storage settings, environment variables, proxies, secret files |
 //! | [`repository`], [`channel`] | the engine's package repository, and the versions in a channel |
 //! | [`download`] | the packages of an upgrade, fetched before the downtime |
+//! | [`updates`] | the updates of the operating system, and the reasons for a reboot |
 //! | [`holds`], [`package_sources`] | held packages, and the repositories that a host already has |
 //! | [`sources`], [`ports`] | connectivity to repositories, registries and other hosts |
 //! | [`image_copies`] | commands that copy images between hosts |
@@ -40,7 +41,7 @@ pub mod windows;
 
 pub use action::{Action, ActionError, Next, carry_out, run};
 pub use boot::Boot;
-pub use linux::{docker, download, mcr, removal};
+pub use linux::{docker, download, mcr, removal, updates};
 pub use owned::Owned;
 pub use platform::{Capabilities, Platform, System, capabilities, platform};
 pub use settings::{daemon_json, environment, proxy, secret_files, service, storage};

@@ -18,7 +18,7 @@ use crate::platform::Packages;
 use crate::repository::{ID, KEYRING, Repository, path_of};
 
 // The header of each script documents its arguments.
-const COPY_SOURCES: &str = include_str!("../scripts/copy_package_sources.sh");
+pub(super) const COPY_SOURCES: &str = include_str!("../scripts/copy_package_sources.sh");
 const DOWNLOAD_APT: &str = include_str!("../scripts/download_apt_packages.sh");
 const RECORD: &str = include_str!("../scripts/record_download.sh");
 const CHECK: &str = include_str!("../scripts/check_download.sh");
@@ -215,7 +215,11 @@ impl Download {
         Action::script(title, format!("{TAKE_PLACES}{script}"), &arguments, TIMEOUT)
     }
 
-    fn places(&self) -> String {
+    pub(super) fn directory(&self) -> &str {
+        &self.directory
+    }
+
+    pub(super) fn places(&self) -> String {
         let dir = &self.directory;
         match self.manager() {
             Manager::Apt => format!(
@@ -234,7 +238,7 @@ impl Download {
         format!("{}/keyring.gpg", self.directory)
     }
 
-    fn manager(&self) -> Manager {
+    pub(super) fn manager(&self) -> Manager {
         self.linux.selection.row.manager
     }
 }

@@ -9,6 +9,7 @@ pub mod mcr;
 mod offline;
 pub mod removal;
 mod transaction;
+pub mod updates;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,0 +1,265 @@
+//! Parses the output of the scripts for updates, which has sections that start with `== NAME`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rig::packages::Manager;
+
+use super::Transaction;
+
+/// The space that a kernel needs in `/boot` if there is no other to compare it with.
+const SMALLEST_KERNEL_KIB: u64 = 32 * 1024;
+
+#[derive(Debug, thiserror::Error)]
+#[error("{0} has an unexpected format")]
+pub struct UnexpectedAnswer(pub(super) &'static str);
+
+/// The updates that a host can get.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Look {
+    /// The name of a package manager that launchpad cannot use for updates.
+    Unsupported(String),
+    Found {
+        transaction: Transaction,
+        /// The names and versions that launchpad has hidden from the package manager.
+        held: Vec<(String, String)>,
+        state: State,
+    },
+}
+
+/// The packages of a host, and its evidence for a reboot.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct State {
+    /// The versions of each package. rpm can have several.
+    pub installed: BTreeMap<String, BTreeSet<String>>,
+    /// The packages whose installation has failed or was interrupted, with their versions.
+    pub unfinished: BTreeMap<String, String>,
+    system: Vec<String>,
+    /// The id of the boot that launchpad has last ended, and the keys of the reasons.
+    pub(super) before_reboot: Vec<String>,
+}
+
+/// The state of the install that this run starts on a host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Install {
+    /// It has not started, or the host has rebooted since.
+    Absent,
+    Running,
+    Ended {
+        /// `None` if it was killed.
+        status: Option<u32>,
+        /// The edited configuration files that were kept.
+        kept: Vec<String>,
+        /// The copies of edited configuration files that rpm has replaced.
+        saved: Vec<String>,
+        errors: Vec<String>,
+    },
+}
+
+impl Look {
+    pub(super) fn parse(manager: Manager, output: &str) -> Result<Self, UnexpectedAnswer> {
+        if let Ok(name) = section(output, "unsupported") {
+            return Ok(Self::Unsupported(name.trim().to_owned()));
+        }
+        let mut transaction = Transaction::parse(manager, section(output, "transaction")?)?;
+        let mut state = State::parse(output)?;
+        // dnf does not print the old versions.
+        for (name, update) in &mut transaction.updates {
+            let old = state
+                .installed
+                .get(name)
+                .filter(|versions| versions.len() == 1);
+            update.from = update.from.take().or_else(|| old?.first().cloned());
+        }
+        // A run keeps this for every host.
+        state
+            .installed
+            .retain(|name, _| transaction.updates.contains_key(name));
+        Ok(Self::Found {
+            transaction,
+            held: packages(section(output, "held")?).collect(),
+            state,
+        })
+    }
+}
+
+impl State {
+    /// # Errors
+    ///
+    /// Fails if a section is missing, or if the host lists no package.
+    pub fn parse(output: &str) -> Result<Self, UnexpectedAnswer> {
+        let lines = |name| {
+            let lines = section(output, name)?
+                .lines()
+                .filter(|line| !line.is_empty());
+            Ok(lines.map(str::to_owned).collect())
+        };
+        let mut state = Self {
+            installed: BTreeMap::new(),
+            unfinished: packages(section(output, "unfinished")?).collect(),
+            system: lines("system")?,
+            before_reboot: lines("before-reboot")?,
+        };
+        for (name, version) in packages(section(output, "installed")?) {
+            state.installed.entry(name).or_default().insert(version);
+        }
+        if state.installed.is_empty() {
+            return Err(UnexpectedAnswer("the list of installed packages"));
+        }
+        Ok(state)
+    }
+
+    pub fn boot(&self) -> &str {
+        self.values("boot").next().unwrap_or_default()
+    }
+
+    /// Returns the free and the needed KiB in `/boot`, if another kernel would not fit.
+    pub fn lack_of_boot_space(&self) -> Option<(u64, u64)> {
+        let free = self.values("boot-free").next()?.parse().ok()?;
+        let files = self
+            .values("boot-file")
+            .filter_map(|size| size.parse::<u64>().ok());
+        // Kernels grow, and bring a few smaller files.
+        let needed = (files.sum::<u64>() * 11 / 10).max(SMALLEST_KERNEL_KIB);
+        (free < needed).then_some((free, needed))
+    }
+
+    /// Returns the packages of `plan` that this state lacks. `before` is the state at the time of
+    /// the plan.
+    ///
+    /// Another program may have replaced or removed a package since. Its new dependencies are then
+    /// not required either.
+    pub fn missing<'p>(&self, plan: &'p Transaction, before: &Self) -> Vec<&'p str> {
+        let has = |name, version| {
+            self.installed
+                .get(name)
+                .is_some_and(|all| all.contains(version))
+        };
+        let absent = plan
+            .updates
+            .iter()
+            .filter(|(name, update)| !has(*name, &update.to));
+        let (unchanged, overtaken): (Vec<_>, Vec<_>) = absent
+            .map(|(name, _)| name.as_str())
+            .partition(|name| self.installed.get(*name) == before.installed.get(*name));
+        let is_required = |name: &&str| overtaken.is_empty() || self.installed.contains_key(*name);
+        unchanged.into_iter().filter(is_required).collect()
+    }
+
+    pub(super) fn values<'s>(&'s self, key: &'s str) -> impl Iterator<Item = &'s str> {
+        self.system.iter().filter_map(move |line| {
+            let (name, value) = line.split_once(' ').unwrap_or((line, ""));
+            (name == key).then_some(value)
+        })
+    }
+}
+
+impl Install {
+    /// # Errors
+    ///
+    /// Fails if the first line is not a state.
+    pub fn parse(output: &str) -> Result<Self, UnexpectedAnswer> {
+        let status = match output.lines().next().unwrap_or_default() {
+            "absent" => return Ok(Self::Absent),
+            "running" => return Ok(Self::Running),
+            "killed" => None,
+            number => Some(
+                number
+                    .parse()
+                    .or(Err(UnexpectedAnswer("the state of the install")))?,
+            ),
+        };
+        let lines = |prefix| {
+            let lines = output.lines().filter_map(|line| line.strip_prefix(prefix));
+            lines.map(str::to_owned).collect()
+        };
+        Ok(Self::Ended {
+            status,
+            kept: lines("kept "),
+            saved: lines("saved "),
+            errors: lines("log "),
+        })
+    }
+}
+
+/// Returns a section, if another follows it. The last one is `end`.
+fn section<'o>(output: &'o str, name: &str) -> Result<&'o str, UnexpectedAnswer> {
+    let start = output.split_once(&format!("== {name}"));
+    let text = start.and_then(|(_, rest)| rest.split_once("\n== "));
+    text.map(|(text, _)| text)
+        .ok_or(UnexpectedAnswer("the answer of the host"))
+}
+
+fn packages(text: &str) -> impl Iterator<Item = (String, String)> {
+    let pairs = text.lines().filter_map(|line| line.split_once(' '));
+    pairs.map(|(name, version)| (name.to_owned(), version.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::updates::Update;
+
+    fn text(installed: &str, system: &str) -> String {
+        format!(
+            "== installed\n{installed}\n== unfinished\n== system\n{system}\n\
+             == before-reboot\n== end\n"
+        )
+    }
+
+    fn state(installed: &str) -> State {
+        State::parse(&text(installed, "")).unwrap()
+    }
+
+    #[test]
+    fn an_incomplete_answer_is_an_error() {
+        let whole = text("bash 5", "");
+
+        assert!(State::parse(whole.trim_end_matches("== end\n")).is_err());
+        assert!(State::parse(&text("", "")).is_err());
+        assert!(Install::parse("").is_err());
+    }
+
+    #[test]
+    fn a_planned_package_is_missing_unless_another_program_has_replaced_it() {
+        let update = |name: &str| {
+            (
+                name.to_owned(),
+                Update {
+                    from: None,
+                    to: "2".to_owned(),
+                },
+            )
+        };
+        let plan = Transaction {
+            updates: ["image", "lib", "meta"].map(update).into(),
+            ..Transaction::default()
+        };
+        let before = state("lib 1\nmeta 1");
+
+        for (installed, missing) in [
+            ("image 2\nlib 2\nmeta 2", &[][..]),
+            ("lib 2\nmeta 2", &["image"]),
+            ("lib 2\nmeta 3", &[]),
+            ("lib 1\nmeta 3", &["lib"]),
+        ] {
+            assert_eq!(
+                state(installed).missing(&plan, &before),
+                missing,
+                "{installed}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_kernel_needs_as_much_space_as_the_largest_one() {
+        let lack = |free: u64| {
+            let system = format!("boot-free {free}\nboot-file 10000\nboot-file 90000");
+            State::parse(&text("bash 5", &system))
+                .unwrap()
+                .lack_of_boot_space()
+        };
+
+        assert_eq!(lack(100_000), Some((100_000, 110_000)));
+        assert_eq!(lack(110_000), None);
+    }
+}

@@ -1,0 +1,259 @@
+//! Parses what a package manager says that it would do.
+//!
+//! Each parser compares its result with the manager's own summary, so that an unknown format is an
+//! error, and never "nothing to do".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rig::packages::Manager;
+
+use super::UnexpectedAnswer;
+
+/// A package that is upgraded or added.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Update {
+    /// `None` for a new package. rpm adds kernels beside the old ones.
+    pub from: Option<String>,
+    pub to: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Transaction {
+    /// By the name of the package.
+    pub updates: BTreeMap<String, Update>,
+    /// The names and versions of replaced packages and old kernels.
+    pub removals: BTreeSet<(String, String)>,
+    /// The packages whose update a hold or a dependency prevents. zypper does not name them.
+    pub kept_back: BTreeSet<String>,
+}
+
+impl Transaction {
+    pub(super) fn parse(manager: Manager, output: &str) -> Result<Self, UnexpectedAnswer> {
+        let parsed = match manager {
+            Manager::Apt => apt(output),
+            Manager::Dnf => dnf(output),
+            Manager::Zypper => zypper(output),
+        };
+        parsed.ok_or(UnexpectedAnswer("the list of updates"))
+    }
+
+    /// Returns the packages that this transaction changes in a way that `plan` does not.
+    pub fn beyond<'t>(&'t self, plan: &'t Self) -> Vec<&'t str> {
+        let updates = self.updates.iter();
+        let updates = updates.filter(|(name, update)| !plan.installs(name, &update.to));
+        let removals = self.removals.difference(&plan.removals);
+        let names = updates
+            .map(|(name, _)| name)
+            .chain(removals.map(|(name, _)| name));
+        names.map(String::as_str).collect()
+    }
+
+    /// Returns the updates that `plan` has, too, as `NAME=VERSION`.
+    pub fn within(&self, plan: &Self) -> Vec<String> {
+        let updates = self.updates.iter();
+        let planned = updates.filter(|(name, update)| plan.installs(name, &update.to));
+        planned
+            .map(|(name, update)| format!("{name}={}", update.to))
+            .collect()
+    }
+
+    fn installs(&self, name: &str, version: &str) -> bool {
+        self.updates
+            .get(name)
+            .is_some_and(|update| update.to == version)
+    }
+
+    fn add(&mut self, name: &str, from: Option<&str>, to: &str) {
+        let (from, to) = (from.map(str::to_owned), to.to_owned());
+        self.updates.insert(name.to_owned(), Update { from, to });
+    }
+}
+
+/// Reads `Inst libc6 [2.36-9] (2.36-10 Debian:12.5/stable [amd64])`. apt is told to remove nothing.
+fn apt(output: &str) -> Option<Transaction> {
+    let mut found = Transaction::default();
+    for line in output.lines().filter_map(|line| line.strip_prefix("Inst ")) {
+        let (before, after) = line.split_once('(')?;
+        let mut words = before.split_whitespace();
+        let name = words.next()?;
+        let from = words.next().map(|word| word.trim_matches(['[', ']']));
+        found.add(name, from, after.split(' ').next()?);
+    }
+    let lines = output.lines();
+    let kept = lines
+        .skip_while(|line| !line.ends_with("have been kept back:"))
+        .skip(1);
+    let kept = kept.take_while(|line| line.starts_with(' '));
+    found.kept_back = kept
+        .flat_map(str::split_whitespace)
+        .map(str::to_owned)
+        .collect();
+    // `2 upgraded, 1 newly installed, 1 reinstalled, 0 to remove and 3 not upgraded.`
+    let summary = output
+        .lines()
+        .find(|line| line.contains(" newly installed, "))?;
+    let (changes, _) = summary.split_once(", 0 to remove")?;
+    let counts = changes
+        .split(", ")
+        .map(|part| part.split(' ').next()?.parse::<usize>().ok());
+    // The summary omits the repair of a half-installed package.
+    (counts.sum::<Option<usize>>()? <= found.updates.len()).then_some(found)
+}
+
+/// Reads a table with the name, architecture, version, repository and size. Long rows may be
+/// wrapped.
+fn dnf(output: &str) -> Option<Transaction> {
+    let mut found = Transaction::default();
+    let Some((table, summary)) = output.split_once("\nTransaction Summary") else {
+        return output.contains("Nothing to do").then_some(found);
+    };
+    let mut sections: Vec<(&str, Vec<&str>)> = Vec::new();
+    for line in table.rsplit_once("=====\n")?.1.lines() {
+        if line.starts_with(char::is_alphabetic) {
+            sections.push((line, Vec::new()));
+        } else if line.starts_with(' ') {
+            sections.last_mut()?.1.extend(line.split_whitespace());
+        }
+    }
+    let mut rows = 0;
+    for (heading, words) in &sections {
+        let mut rest = &words[..];
+        while !rest.is_empty() {
+            if let ["replacing", package, version, others @ ..] = rest {
+                let (name, _) = package.rsplit_once('.')?;
+                found
+                    .removals
+                    .insert((name.to_owned(), (*version).to_owned()));
+                rest = others;
+                continue;
+            }
+            let [name, _, version, _, _, others @ ..] = rest else {
+                return None;
+            };
+            // A size below 1 k has no unit.
+            rest = match others {
+                ["k" | "M" | "G", others @ ..] => others,
+                _ => others,
+            };
+            let action = heading.split([' ', ':']).next()?;
+            rows += usize::from(action != "Skipping");
+            match action {
+                "Installing" | "Upgrading" | "Downgrading" => found.add(name, None, version),
+                "Removing" => drop(found.removals.insert(((*name).into(), (*version).into()))),
+                "Skipping" => drop(found.kept_back.insert((*name).to_owned())),
+                _ => return None,
+            }
+        }
+    }
+    let counts = summary.lines().filter_map(|line| {
+        let mut words = line.split_whitespace();
+        let is_change = matches!(
+            words.next()?,
+            "Install" | "Upgrade" | "Downgrade" | "Remove"
+        );
+        words.next()?.parse::<usize>().ok().filter(|_| is_change)
+    });
+    (counts.sum::<usize>() == rows).then_some(found)
+}
+
+/// Reads the `<solvable>` elements of `<install-summary>`.
+fn zypper(output: &str) -> Option<Transaction> {
+    let mut found = Transaction::default();
+    let (_, summary) = output.split_once("<install-summary ")?;
+    let (summary, _) = summary.split_once("</install-summary>")?;
+    let mut list = "";
+    for tag in summary.split('<') {
+        if tag.starts_with("to-") {
+            list = tag.split('>').next()?;
+        }
+        if !tag.starts_with("solvable ") || attribute(tag, "type")? != "package" {
+            continue;
+        }
+        let (name, version) = (attribute(tag, "name")?, attribute(tag, "edition")?);
+        if list == "to-remove" {
+            found.removals.insert((name.to_owned(), version.to_owned()));
+        } else {
+            found.add(name, attribute(tag, "edition-old"), version);
+        }
+    }
+    let is_empty = found.updates.is_empty() && found.removals.is_empty();
+    (is_empty == output.contains("Nothing to do")).then_some(found)
+}
+
+fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
+    tag.split_once(&format!(" {name}=\""))?.1.split('"').next()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Recorded with apt 2.6, dnf 4.14 and zypper 1.14.
+    const APT: &str = include_str!("../../../tests/updates/apt.txt");
+    const DNF: &str = include_str!("../../../tests/updates/dnf.txt");
+    const ZYPPER: &str = include_str!("../../../tests/updates/zypper.txt");
+
+    const ALL: [(Manager, &str); 3] = [
+        (Manager::Apt, APT),
+        (Manager::Dnf, DNF),
+        (Manager::Zypper, ZYPPER),
+    ];
+
+    #[test]
+    fn reads_upgrades_and_new_dependencies() {
+        for (manager, output) in ALL {
+            let found = Transaction::parse(manager, output).unwrap();
+
+            assert!(
+                found.updates["moby-engine"].to.starts_with("5:27.2.0"),
+                "{found:?}"
+            );
+            assert!(
+                found.updates.keys().any(|name| name.contains("6.1.0-99")),
+                "{found:?}"
+            );
+            assert!(!found.updates.contains_key("needs-engine"), "{found:?}");
+            let kept = found.kept_back.contains("needs-engine");
+            assert_eq!(kept, manager != Manager::Zypper);
+            let replaced = found
+                .removals
+                .contains(&("old-name".into(), "1.0-1".into()));
+            assert_eq!(replaced, manager != Manager::Apt);
+        }
+    }
+
+    #[test]
+    fn an_unknown_format_is_not_an_empty_transaction() {
+        for (manager, output) in ALL {
+            let changed = output
+                .replace("Inst ", "Install ")
+                .replace("Upgrading:", "Updating:")
+                .replace("<solvable", "<package");
+
+            assert!(
+                Transaction::parse(manager, &changed).is_err(),
+                "{manager:?}"
+            );
+            assert!(Transaction::parse(manager, "").is_err(), "{manager:?}");
+        }
+    }
+
+    #[test]
+    fn reads_the_wrapped_rows_of_dnf() {
+        let wrapped = DNF.replace("wraps-around ", "wraps-around\n      ");
+
+        assert_eq!(dnf(&wrapped).unwrap(), dnf(DNF).unwrap());
+    }
+
+    #[test]
+    fn another_version_or_removal_is_beyond_the_plan() {
+        let plan = apt(APT).unwrap();
+        let mut now = Transaction::default();
+        now.add("libdemo", Some("1.0"), "1.1");
+        now.add("flaky", Some("1.0"), "1.2");
+        now.removals.insert(("old".into(), "1".into()));
+
+        assert_eq!(now.beyond(&plan), ["flaky", "old"]);
+        assert_eq!(now.within(&plan), ["libdemo=1.1"]);
+    }
+}

@@ -1,0 +1,88 @@
+# The functions of common.sh for apt.
+# shellcheck disable=SC2086,SC2154 # common.sh sets the variables; `$places` has several words.
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 UCF_FORCE_CONFFOLD=1
+export APT_LISTCHANGES_FRONTEND=none
+places="$places -o Dir::Etc::preferences=$dir/preferences"
+
+unsupported() { :; }
+
+refresh() {
+  said=$(apt-get update -q $places 2>&1)
+  status=$?
+  [ "$1" = yes ] || return 0
+  # apt only warns about a repository that it cannot reach or verify.
+  if [ $status != 0 ] ||
+    printf '%s\n' "$said" | grep -Eq '^W: (Failed to fetch|Some index files|Skipping acquire)'; then
+    printf '%s\n' "$said" | grep -E '^[EW]: ' >&2
+    return 1
+  fi
+  if ! apt-get indextargets $places | grep -q '^Identifier: Packages'; then
+    echo 'no repository is enabled' >&2
+    return 1
+  fi
+}
+
+# Prints the packages whose status matches $1. Like apt, it names only foreign architectures.
+with_status() {
+  # shellcheck disable=SC2016 # The fields are those of dpkg-query.
+  all=$(dpkg-query -W -f '${Package} ${Architecture} ${Version} ${db:Status-Status}\n') || return
+  printf '%s\n' "$all" | awk -v own="$(dpkg --print-architecture)" -v status="^($1)\$" \
+    '$4 ~ status { print $1 ($2 == own || $2 == "all" ? "" : ":" $2), $3 }'
+}
+
+installed() { with_status 'installed|unpacked|half-.*|triggers-.*'; }
+
+unfinished() { with_status 'unpacked|half-.*|triggers-.*'; }
+
+newer() {
+  for name; do
+    old=$(installed | awk -v name="$name" '$1 == name { print $2 }')
+    offered=$(apt-cache madison $places "$name") || return
+    for version in $(printf '%s\n' "$offered" | cut -d '|' -f 2); do
+      if dpkg --compare-versions "$version" gt "$old"; then echo "$name $version"; fi
+    done
+  done
+}
+
+# The first entry for a version decides, so the host's own entries follow.
+hold() {
+  awk '{ printf "Package: %s\nPin: version %s\nPin-Priority: -1\n\n", $1, $2 }' >"$dir/preferences"
+  [ ! -e /etc/apt/preferences ] || cat /etc/apt/preferences >>"$dir/preferences"
+}
+
+# A plain `upgrade` would keep new kernels back. Neither form changes which packages count as
+# installed automatically.
+upgrade() {
+  options=$1
+  shift
+  if [ $# = 0 ]; then set -- upgrade --with-new-pkgs; else set -- install --only-upgrade "$@"; fi
+  # An interrupted run can leave dependencies unmet.
+  [ -z "$(unfinished)" ] || set -- --fix-broken "$@"
+  apt-get -y -q --no-remove -o APT::Get::AutomaticRemove=false $places $options "$@"
+}
+
+# Without its lock, apt ignores an interrupted dpkg.
+resolve() { upgrade '-s -o Debug::NoLocking=1' "$@"; }
+
+# An upgrade does not unpack a version again. If this fails, the package stays unfinished, which
+# the run notices.
+reinstall() {
+  half=$(with_status half-installed | cut -d ' ' -f 1)
+  [ -z "$half" ] || apt-get -y -q --no-remove $places $1 install --reinstall $half
+}
+
+download() {
+  set -- '--download-only -o Debug::NoLocking=1'
+  reinstall "$1"
+  upgrade "$1"
+}
+
+apply() {
+  # apt refuses to start while dpkg has a journal. A package that fails here may still be replaced,
+  # and if another dpkg is still running, apt waits for it.
+  [ -z "$(ls /var/lib/dpkg/updates)" ] || dpkg --configure -a --force-confdef --force-confold
+  offline='--no-download -o DPkg::Lock::Timeout=300
+    -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold'
+  reinstall "$offline"
+  upgrade "$offline" "$@"
+}

@@ -1,0 +1,69 @@
+# The functions of common.sh for zypper, which follow those of rpm.sh.
+# shellcheck disable=SC2086,SC2154 # common.sh sets the variables; `$places` has several words.
+export ZYPP_LOCK_TIMEOUT=300
+[ ! -e "$dir/zypp.conf" ] || export ZYPP_CONF="$dir/zypp.conf"
+
+unsupported() {
+  [ -w /usr ] || echo 'zypper on a read-only system'
+}
+
+# The refresh is the only one of the run, so that the updates stay those of the plan.
+private() {
+  zypper --non-interactive --no-refresh $places "$@"
+  status=$?
+  # 102 and 103 ask for a reboot and for a restart of zypper.
+  case $status in 102 | 103) return 0 ;; esac
+  [ $status != 106 ] || [ ! -e "$dir/lenient" ] || return 0
+  return $status
+}
+
+refresh() {
+  [ "$1" = yes ] || : >"$dir/lenient"
+  zypper --non-interactive --quiet $places refresh >&2 || [ "$1" != yes ]
+}
+
+newer() {
+  all=$(private --xmlout search --details --match-exact --type package "$@") || return
+  offered=$(printf '%s\n' "$all" |
+    sed -n 's/^<solvable .* name="\([^"]*\)".* edition="\([^"]*\)".*/\1 \2/p')
+  printf '%s\n' "$offered" | while read -r name version; do
+    old=$(installed | awk -v name="$name" '$1 == name { print $2; exit }')
+    if zypper --terse versioncmp "$version" "$old" | grep -q '^[1-9]'; then
+      echo "$name $version"
+    fi
+  done
+}
+
+# zypper has no option for a lock, so it gets a copy of its settings that names another lock file.
+hold() {
+  awk '{ print "type: package\nmatch_type: exact"
+    printf "solvable_name: %s\nversion: == %s\n\n", $1, $2 }' >"$dir/locks"
+  settings=$(cat /etc/zypp/zypp.conf 2>/dev/null || cat /usr/etc/zypp/zypp.conf 2>/dev/null)
+  own=$(printf '%s\n' "$settings" | sed -n 's/^ *locksfile\.path *= *//p')
+  [ ! -e "${own:=/etc/zypp/locks}" ] || cat "$own" >>"$dir/locks"
+  printf '%s\n[main]\nlocksfile.path = %s\n' "$settings" "$dir/locks" >"$dir/zypp.conf"
+  export ZYPP_CONF="$dir/zypp.conf"
+}
+
+upgrade() {
+  global=$1 options=$2
+  shift 2
+  if [ $# = 0 ]; then verb=update; else verb=install; fi
+  private $global $verb --auto-agree-with-licenses $options "$@"
+}
+
+resolve() {
+  said=$(upgrade --xmlout --dry-run "$@") || { printf '%s\n' "$said" >&2; return 1; }
+  printf '%s\n' "$said"
+}
+
+download() {
+  upgrade '' --download-only || return
+  # Without the old package in a repository, an update may still replace it.
+  again=$(unfinished | tr ' ' =)
+  [ -z "$again" ] || private install --force --download-only $again || :
+}
+
+update() { upgrade '' '' "$@"; }
+
+reinstall() { private install --force "$@"; }
