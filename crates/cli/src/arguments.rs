@@ -34,6 +34,7 @@ use crate::commands::explain::ExplainArguments;
 use crate::commands::init::arguments::InitArguments;
 use crate::commands::man::ManArguments;
 use crate::commands::migrate::MigrateArguments;
+use crate::commands::patch::PatchArguments;
 use crate::commands::plan::PlanArguments;
 use crate::commands::recover::RecoverArguments;
 use crate::commands::register::RegisterArguments;
@@ -96,6 +97,9 @@ pub(crate) enum Command {
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
+    /// Install operating system updates, and reboot the hosts that need it
+    #[command(after_help = "Example: launchpad patch prod.yaml --yes")]
+    Patch(PatchArguments),
     /// Run a command on hosts or reboot them, a few at a time
     #[command(
         override_usage = "launchpad roll [OPTIONS] [PATH] [--reboot] [-- COMMAND...]",
@@ -198,6 +202,7 @@ impl Arguments {
         let (path, cluster) = match &mut self.command {
             Command::Apply(it) => (&mut it.path, &mut it.cluster),
             Command::Plan(it) => (&mut it.path, &mut it.cluster),
+            Command::Patch(it) => (&mut it.path, &mut it.cluster),
             Command::Roll(it) => (&mut it.path, &mut it.cluster),
             Command::Backup(it) => (&mut it.path, &mut it.cluster),
             Command::Recover(it) => (&mut it.path, &mut it.options.cluster),

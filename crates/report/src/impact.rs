@@ -1,6 +1,6 @@
 //! What a step does to its host, in more detail than its [`Disruption`].
 
-use phase::{Disruption, Effect, PlannedStep};
+use phase::{Disruption, Effect, PlannedStep, StepKind};
 
 /// What a step does to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(crate) enum Impact {
     Drain,
     /// Ends a drain.
     Return,
-    /// The command of `roll`.
+    /// The command of `roll`, or the updates of `patch`.
     Command,
     Restart,
     Reboot,
@@ -50,6 +50,7 @@ pub(crate) fn effect(step: &PlannedStep) -> &'static str {
         Impact::Backup | Impact::Images | Impact::Live => "workloads keep running",
         Impact::Drain => "moves workloads to other nodes",
         Impact::Return => "accepts workloads again",
+        Impact::Command if step.kind == StepKind::Upgrade => "may restart services of the host",
         Impact::Command => "depends on your command",
         Impact::Restart if step.has(Effect::StopsEngine) => "restarts the engine",
         Impact::Restart if of_mke.iter().any(|effect| step.has(*effect)) => {

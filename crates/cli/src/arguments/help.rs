@@ -11,7 +11,7 @@ use super::syntax::with_json_flag;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Install and change a cluster",
-        &["init", "plan", "apply", "roll", "reset", "bundle"],
+        &["init", "plan", "apply", "patch", "roll", "reset", "bundle"],
     ),
     ("Back up and recover", &["backup", "restore", "recover"]),
     (

@@ -51,6 +51,7 @@ pub enum Suggest<'a> {
     Migrate,
     MigrateDiff,
     MigrateWrite,
+    Patch,
     Plan,
     Recover {
         lost: &'a [&'a str],
@@ -122,6 +123,7 @@ impl Suggest<'_> {
             Self::Migrate => ("migrate", vec![]),
             Self::MigrateDiff => ("migrate", owned(&["--diff"])),
             Self::MigrateWrite => ("migrate", owned(&["--write"])),
+            Self::Patch => ("patch", vec![]),
             Self::Plan => ("plan", vec![]),
             Self::Recover { lost } => ("recover", option("lost", &lost.join(","))),
             Self::Rehearse { .. } => ("rehearse", vec![]),

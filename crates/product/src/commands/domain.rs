@@ -17,7 +17,7 @@ use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
-use crate::maintenance::{hooks, roll};
+use crate::maintenance::{hooks, patch, roll};
 use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
@@ -187,7 +187,8 @@ impl Domain for ClusterDomain {
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
         workloads::wait::conclusion::finish_all(cx, hosts).await?;
-        Box::pin(mounts::finish(cx, hosts)).await
+        Box::pin(mounts::finish(cx, hosts)).await?;
+        patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {

@@ -40,7 +40,7 @@ pub(crate) fn notice(run: &Run, id: HostId, facts: &Facts) -> Option<String> {
 }
 
 /// Warns of the services that may be such clients.
-pub(super) fn finding(hosts: &Hosts) -> Option<Finding> {
+pub(crate) fn finding(hosts: &Hosts) -> Option<Finding> {
     let users = hosts
         .facts()
         .find_map(|(_, facts)| facts.probed.socket_users.as_ref())?;
@@ -66,7 +66,7 @@ fn locks_out_clients(run: &Run, id: HostId, facts: &Facts) -> bool {
     let settings =
         || next_start::parse(planned_text(run, id, facts).as_deref()).unwrap_or_default();
     run.may_change(id)
-        && outdated(run, id, facts).is_some()
+        && (outdated(run, id, facts).is_some() || run.upgrades_engines())
         && installed(facts).is_some_and(|old| old.major() < STRICT_MAJOR)
         && target_major(run, facts) >= Some(STRICT_MAJOR)
         && !settings().contains_key("min-api-version")
@@ -130,9 +130,10 @@ impl Observe<ClusterDomain> for InspectApiClients {
             .nodes
             .values()
             .filter_map(|node| release(&node.engine_version));
+        let follows_channel = !run.config.mcr.keeps_engines()
+            && target_major(run, facts).max(run.config.mcr.major()) >= Some(STRICT_MAJOR);
         facts.swarm.is_leader
-            && !run.config.mcr.keeps_engines()
-            && target_major(run, facts).max(run.config.mcr.major()) >= Some(STRICT_MAJOR)
+            && (follows_channel || run.upgrades_engines())
             && engines.any(|engine| engine.major() < STRICT_MAJOR)
     }
 

@@ -20,7 +20,7 @@ const STORAGE_OPTIONS: &[(&str, u64)] = &[("overlay2.override_kernel_check", 24)
 /// Likewise for flags whose key daemon.json still accepts.
 const FLAGS: &[(&str, u64)] = &[("allow-nondistributable-artifacts", 29)];
 
-pub(super) fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
+pub(crate) fn storage_driver(run: &Run, id: HostId, facts: &Facts) -> Option<Finding> {
     let major = target_major(run, facts)?;
     let driver = facts.engine.storage_driver.as_deref()?;
     let has_btrfs = facts.platform().ok()?.support().has_btrfs;
@@ -51,7 +51,7 @@ fn keeps_driver(driver: &str, from: u64, to: u64) -> bool {
 }
 
 /// Checks daemon.json as the run leaves it.
-pub(super) fn in_file(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
+pub(crate) fn in_file(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let Some(major) = target_major(run, facts) else {
         return Vec::new();
     };

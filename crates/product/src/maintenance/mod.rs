@@ -1,13 +1,14 @@
 //! Phases that take nodes of a running cluster out of service, temporarily or permanently.
 //!
 //! They test new engine settings on one host, restart engines, upgrade MCR, upgrade MKE on workers,
-//! run commands and reboot hosts for `roll`, change roles, and remove nodes.
+//! run commands and reboot hosts for `roll`, install updates, change roles, and remove nodes.
 //! Restarts, upgrades and `roll` use
 //! the sequence in [`rolling_upgrade`], with the [`hooks`] of each host.
 
 pub mod demote_nodes;
 mod demotion;
 pub mod hooks;
+pub mod patch;
 pub mod promote_nodes;
 pub mod prove_settings;
 pub mod remove_nodes;

@@ -34,7 +34,7 @@ use self::agenda::{Agenda, Interruption, Turn, Work};
 use self::progress::Milestone;
 use crate::drain::{DrainScope, Node, is_drainable};
 use crate::engine::restart;
-use crate::facts::{EngineState, Facts, Health, SwarmState, UnitState};
+use crate::facts::{EngineState, Health, SwarmState, UnitState};
 use crate::host::reboot::reboot;
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
@@ -49,6 +49,29 @@ use crate::workloads::wait::{conclusion, mounts, start_containers};
 pub struct Roll {
     pub agenda: Arc<Agenda>,
     pub is_first: bool,
+}
+
+impl Roll {
+    /// Returns the turns of this phase, in their order.
+    pub(super) fn turns(&self, hosts: &Hosts) -> impl Iterator<Item = (HostId, &Turn)> {
+        let mut turns: Vec<(HostId, &Turn)> = hosts
+            .facts()
+            .filter_map(|(id, _)| Some((id, self.agenda.turn(id)?)))
+            .filter(|(_, turn)| turn.is_first == self.is_first)
+            .collect();
+        turns.sort_by_key(|(id, _)| hosts[*id].facts.restart_order());
+        turns.into_iter()
+    }
+}
+
+/// What a step may have done to the engine of its host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Disturbance {
+    /// The engine has not restarted, and no restart is queued.
+    None,
+    /// A restart may have begun, and not taken effect yet.
+    Command,
+    Reboot,
 }
 
 #[derive(Debug, Serialize)]
@@ -111,14 +134,8 @@ impl Upgrade for Roll {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<Task>> {
-        let mut turns: Vec<(HostId, &Facts, &Turn)> = hosts
-            .facts()
-            .filter_map(|(id, facts)| Some((id, facts, self.agenda.turn(id)?)))
-            .filter(|(_, _, turn)| turn.is_first == self.is_first)
-            .collect();
-        turns.sort_by_key(|(_, facts, _)| facts.restart_order());
-        let steps = turns.into_iter();
-        let steps = steps.flat_map(|(id, _, turn)| self::steps(hosts, id, turn));
+        let turns = self.turns(hosts);
+        let steps = turns.flat_map(|(id, turn)| self::steps(hosts, id, turn));
         let reason = if self.is_first {
             "no earlier run has stopped at such a host"
         } else {
@@ -173,7 +190,11 @@ impl Upgrade for Roll {
         if matches!(task, Task::Run { .. }) && cx.run.roll().reboots {
             return Ok(());
         }
-        let ready = wait_until_ready(cx, id, task, hosts).await;
+        let disturbance = match task {
+            Task::Run { .. } => Disturbance::Command,
+            Task::Reboot | Task::Finish { .. } => Disturbance::Reboot,
+        };
+        let ready = wait_until_ready(cx, id, disturbance, hosts).await;
         ready.map_err(Failure::stopping_run)?;
         mounts::confirm(cx, id, hosts).await?;
         if let Task::Finish { is_drained } = *task {
@@ -213,15 +234,30 @@ fn steps(hosts: &Hosts, id: HostId, turn: &Turn) -> Vec<Step<NodeStep<Task>>> {
         steps.push(step(Task::Reboot, Disruption::Reboot).doing([phase::Effect::StartsEngine]));
     }
     // On a small site, the managers run the database, which a command alone must not move or stop.
-    if is_drainable(hosts, id) && (job.reboots || !run.is_manager(id) || turn.is_drained) {
-        steps = NodeStep::around_all(id, steps, why);
-        if turn.is_drained {
-            steps[0].cleanup = Some(REPORT);
+    turn.around(hosts, id, steps, job.reboots || !run.is_manager(id), why)
+}
+
+impl Turn {
+    /// Adds the drain and the return to the steps of a host, if it `needs_drain` or is still
+    /// drained.
+    pub(super) fn around<C>(
+        &self,
+        hosts: &Hosts,
+        id: HostId,
+        mut steps: Vec<Step<NodeStep<C>>>,
+        needs_drain: bool,
+        why: &str,
+    ) -> Vec<Step<NodeStep<C>>> {
+        if is_drainable(hosts, id) && (needs_drain || self.is_drained) {
+            steps = NodeStep::around_all(id, steps, why);
+            if self.is_drained {
+                steps[0].cleanup = Some(REPORT);
+            }
+        } else if self.is_drained {
+            steps.push(NodeStep::returning(id, why));
         }
-    } else if turn.is_drained {
-        steps.push(NodeStep::returning(id, why));
+        steps
     }
-    steps
 }
 
 /// Formats the operator's command, masked like a hook.
@@ -346,17 +382,17 @@ async fn finish(
 }
 
 /// Waits until the host's node is ready, and its manager or MSR replica is healthy.
-async fn wait_until_ready(
+pub(super) async fn wait_until_ready(
     cx: &Context<ClusterDomain>,
     id: HostId,
-    task: &Task,
+    disturbance: Disturbance,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
     let facts = &hosts[id].facts;
     if facts.engine.state == EngineState::Absent {
         return Ok(());
     }
-    if !matches!(task, Task::Run { .. }) && facts.engine.unit == UnitState::Disabled {
+    if disturbance == Disturbance::Reboot && facts.engine.unit == UnitState::Disabled {
         restart::start(cx, id, facts).await?;
     }
     let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
@@ -368,10 +404,9 @@ async fn wait_until_ready(
         return Err(failure.hint("see `docker info` on the host; `docker swarm unlock` unlocks it"));
     }
     if swarm.is_manager {
-        return match task {
-            // The command may have started a restart that has not taken effect yet.
-            Task::Run { .. } => health::gate_with_delay(cx, id, hosts).await,
-            Task::Reboot | Task::Finish { .. } => health::gate(cx, id, hosts).await,
+        return match disturbance {
+            Disturbance::Command => health::gate_with_delay(cx, id, hosts).await,
+            Disturbance::None | Disturbance::Reboot => health::gate(cx, id, hosts).await,
         };
     }
     let node = swarm.node_id.as_ref().and_then(Known::get);

@@ -8,7 +8,7 @@ use std::{fmt, iter};
 use async_trait::async_trait;
 use config::Role;
 use phase::event::AVAILABILITY;
-use phase::plan::Edit;
+use phase::plan::{Edit, Prediction};
 use phase::{
     Cleanup, Context, Disruption, Effect, Failure, HostId, Need, Phase, Plan, Scope, Step,
 };
@@ -73,6 +73,10 @@ pub trait Upgrade: Send + Sync + 'static {
     fn plan(&self, hosts: &Hosts) -> Plan<NodeStep<Self::Change>>;
 
     fn values(change: &Self::Change, hosts: &Hosts) -> Value;
+
+    fn shows(_change: &Self::Change) -> Vec<Prediction> {
+        Vec::new()
+    }
 
     fn predict(host: HostId, change: &Self::Change, hosts: &mut Hosts);
 
@@ -227,6 +231,13 @@ impl<U: Upgrade> Phase<ClusterDomain> for Rolling<U> {
         run_hooks::edits(run, host, change.side.commands(run, host))
     }
 
+    fn shows(&self, change: &Self::Change) -> Vec<Prediction> {
+        match change {
+            NodeStep::Change(change) => U::shows(change),
+            NodeStep::Hooks(_) | NodeStep::Drain | NodeStep::Return => Vec::new(),
+        }
+    }
+
     /// Draining does not change the host's facts, because only managers store node availability.
     fn predict(&self, step: &Step<&Self::Change>, hosts: &mut Hosts) {
         match step.change {
@@ -262,6 +273,7 @@ fn report_drained(cx: &Context<ClusterDomain>, id: HostId, hosts: &Hosts) {
     // `apply` would return the node without the rest of its turn.
     let hint = match cx.run.inputs.job {
         Job::Roll(_) => "correct the cause; it returns to service when a `roll` succeeds there",
+        Job::Patch(_) => "correct the cause; it returns to service when `patch` succeeds there",
         _ => RETURN_HINT,
     };
     cx.warn(Some(id), message, Some(hint));

@@ -12,14 +12,25 @@ use crate::facts::Facts;
 use crate::host;
 use crate::kubernetes::Kubernetes;
 use crate::maintenance::{hooks, shutdown_words};
-use crate::run::Hosts;
+use crate::run::{Hosts, Run};
 
 pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     let mut found = Vec::new();
     found.extend(autolock(hosts));
-    found.extend(pods(hosts));
     found.extend(mixed_systems(hosts));
     found.extend(shutdown(hosts));
+    found.extend(shared_with_patch(hosts));
+    for (id, facts) in selected(hosts) {
+        let system = host::checks::system(&hosts.run, id, facts);
+        found.extend(system.filter(|finding| finding.severity == Severity::Error));
+        found.extend(reboot(hosts, id, facts));
+    }
+    found
+}
+
+pub(crate) fn shared_with_patch(hosts: &Hosts) -> Vec<Finding> {
+    let mut found = Vec::new();
+    found.extend(pods(hosts));
     found.extend(pending_manager(hosts));
     // Without a manager, nothing is known about the cluster.
     let is_needed =
@@ -27,12 +38,14 @@ pub(crate) fn findings(hosts: &Hosts) -> Vec<Finding> {
     for (id, facts) in hosts.facts().filter(|(id, _)| is_needed(*id)) {
         found.extend(host::checks::privilege(id, facts));
     }
-    for (id, facts) in selected(hosts) {
-        let system = host::checks::system(&hosts.run, id, facts);
-        found.extend(system.filter(|finding| finding.severity == Severity::Error));
-        found.extend(reboot(hosts, id, facts));
-    }
     found
+}
+
+/// Returns whether launchpad runs on a host. One that is reached over SSH may be this machine, too,
+/// or the host of this container.
+pub(super) fn is_own_host(run: &Run, id: HostId, facts: &Facts) -> bool {
+    matches!(run.host_config(id).connection, Endpoint::Local)
+        || run.roll().own_boot_id.as_ref() == Some(&facts.system.boot_id)
 }
 
 fn selected(hosts: &Hosts) -> impl Iterator<Item = (HostId, &Facts)> {
@@ -113,15 +126,14 @@ fn shutdown(hosts: &Hosts) -> Option<Finding> {
 /// Reports a host that must not be rebooted, or whose reboot could not be confirmed.
 fn reboot(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Finding> {
     let (run, boot_id) = (&hosts.run, &facts.system.boot_id);
-    let job = Some(run.roll()).filter(|job| job.reboots)?;
-    // A host that is reached over SSH may be this machine, too, or the host of this container.
-    let is_own = matches!(run.host_config(id).connection, Endpoint::Local)
-        || job.own_boot_id.as_ref() == Some(boot_id);
+    if !run.roll().reboots {
+        return None;
+    }
     let exclude = format!(
         "--only {}",
         rig::shell::show([&*format!("!{}", run.name(id))])
     );
-    if is_own {
+    if is_own_host(run, id, facts) {
         let hint = format!("run from another machine, or leave the host out with `{exclude}`");
         return Some(CheckId::Reboot.error(
             id,

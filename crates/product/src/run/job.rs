@@ -18,6 +18,7 @@ pub enum Job {
     Plain,
     Apply(ApplyJob),
     Roll(RollJob),
+    Patch(PatchJob),
     Restore(RestoreJob),
     /// `lost` names the managers that are permanently lost.
     Recover {
@@ -95,7 +96,41 @@ pub struct RollJob {
     pub own_boot_id: Option<String>,
 }
 
+/// The options of `patch`.
+#[derive(Debug, Clone)]
+pub struct PatchJob {
+    /// `--upgrade-engine`.
+    upgrades_engines: bool,
+    /// For the rules that both commands share, `patch` is a `roll` that may reboot hosts.
+    roll: RollJob,
+}
+
+impl PatchJob {
+    /// The last two arguments are those of [`RollJob`].
+    pub fn new(upgrades_engines: bool, operator: String, own_boot_id: Option<String>) -> Self {
+        let roll = RollJob {
+            reboots: true,
+            operator,
+            own_boot_id,
+            ..RollJob::default()
+        };
+        Self {
+            upgrades_engines,
+            roll,
+        }
+    }
+}
+
 impl Run {
+    pub(crate) fn patches(&self) -> bool {
+        matches!(self.inputs.job, Job::Patch(_))
+    }
+
+    /// Returns whether `patch` may install a new major version of an engine.
+    pub(crate) fn upgrades_engines(&self) -> bool {
+        matches!(&self.inputs.job, Job::Patch(job) if job.upgrades_engines)
+    }
+
     /// Returns the options for applying the configuration. Other commands have the defaults.
     pub fn apply_options(&self) -> ApplyJob {
         match self.inputs.job {
@@ -133,7 +168,10 @@ impl Run {
 
     /// Returns whether a workload can hold up or stop the run. Backups and recoveries only warn.
     pub(crate) fn protects_workloads(&self) -> bool {
-        matches!(self.inputs.job, Job::Apply(_) | Job::Roll(_))
+        matches!(
+            self.inputs.job,
+            Job::Apply(_) | Job::Roll(_) | Job::Patch(_)
+        )
     }
 
     /// Returns the work of `roll`, which is empty for other commands.
@@ -141,6 +179,7 @@ impl Run {
         static NONE: LazyLock<RollJob> = LazyLock::new(RollJob::default);
         match &self.inputs.job {
             Job::Roll(job) => job,
+            Job::Patch(job) => &job.roll,
             _ => &NONE,
         }
     }

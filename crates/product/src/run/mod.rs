@@ -45,7 +45,7 @@ pub use configurer::docker::RegistryLogin;
 pub use self::cluster::Cluster;
 pub use self::domain::{Aspect, ClusterDomain, Hosts};
 pub use self::inputs::{Clock, DrainSettings, RunInputs};
-pub use self::job::{ApplyJob, Job, RestoreJob, RollJob};
+pub use self::job::{ApplyJob, Job, PatchJob, RestoreJob, RollJob};
 
 pub struct Run {
     pub config: Config,

@@ -48,7 +48,8 @@ impl Workloads {
         Self {
             earlier: swarms.map(|swarm| swarm.outages.len()).collect(),
             allows_outages: is_forced,
-            allows_losses: is_forced || !matches!(run.inputs.job, Job::Apply(_) | Job::Roll(_)),
+            allows_losses: is_forced
+                || !matches!(run.inputs.job, Job::Apply(_) | Job::Roll(_) | Job::Patch(_)),
             ignored: [
                 &run.inputs.ignored_workloads[..],
                 &run.config.update.ignore_workloads,

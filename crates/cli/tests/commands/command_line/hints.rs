@@ -69,6 +69,7 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         Migrate,
         MigrateDiff,
         MigrateWrite,
+        Patch,
         Plan,
         Recover { lost: &[odd, host] },
         Rehearse { options },

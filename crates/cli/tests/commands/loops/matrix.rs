@@ -95,7 +95,11 @@ fn commands() -> Vec<String> {
         let has_plan = command
             .get_arguments()
             .any(|one| one.get_long() == Some("dry-run"));
-        if has_plan && !USES.iter().any(|one| one.split(' ').next() == Some(name)) {
+        // Simulated hosts have no updates. The lab tests `patch` with real package managers.
+        if has_plan
+            && name != "patch"
+            && !USES.iter().any(|one| one.split(' ').next() == Some(name))
+        {
             all.push(name.to_owned());
         }
     }

@@ -10,6 +10,7 @@ use phase::{Domain as _, HostId};
 
 use super::labels::{self, Pending, Rolls, Stage};
 use crate::facts::{Availability, Facts, LABEL_DRAINED, Node};
+use crate::maintenance::patch::{self, Need};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::unlisted_nodes::node_of;
 use crate::workloads::has_open_record;
@@ -19,12 +20,12 @@ use crate::workloads::has_open_record;
 pub struct Agenda(BTreeMap<HostId, Turn>);
 
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(crate) struct Turn {
     /// `None` if the host is not in the swarm, or if no manager lists the nodes.
     pub(super) node: Option<String>,
     pub(super) work: Work,
     /// Set if an earlier run has stopped in the middle of this host's turn.
-    pub(super) interruption: Option<Interruption>,
+    pub(crate) interruption: Option<Interruption>,
     /// Whether that run has left the node drained. It then stays so until its turn has succeeded.
     pub(super) is_drained: bool,
     pub(super) is_first: bool,
@@ -40,7 +41,7 @@ pub(super) enum Work {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Interruption {
+pub(crate) enum Interruption {
     DuringCommand,
     AfterCommand,
 }
@@ -57,13 +58,22 @@ impl Agenda {
                 continue;
             };
             let interruption = listed.and_then(|(_, node)| interruption(node, pending));
-            let turn = Turn {
+            let mut turn = Turn {
                 node: listed.map(|(id, _)| id.clone()),
                 work,
                 interruption,
                 is_drained: interruption.is_some() && listed.is_some_and(|(_, it)| is_drained(it)),
                 is_first: interruption.is_some(),
             };
+            if hosts.run.patches() {
+                match patch::need(hosts, id) {
+                    None => continue,
+                    Some(Need::Nothing) if interruption.is_none() => continue,
+                    Some(Need::Repair) => turn.is_first = true,
+                    // An update may be the cure for a workload that has failed here.
+                    Some(_) => turn.is_first |= listed.is_some_and(|(_, it)| has_open_record(it)),
+                }
+            }
             turns.insert(id, turn);
         }
         // A quorum, the limit on unavailable workers or a workload may depend on a damaged host, so

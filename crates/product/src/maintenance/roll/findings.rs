@@ -39,6 +39,13 @@ pub(crate) fn for_status(hosts: &Hosts) -> Vec<Finding> {
         found.extend(pending.iter().map(warning));
     }
     for (host, origin) in failed {
+        if origin.is_patch {
+            let message = format!("{} has not finished here", origin.describe());
+            let patch = hosts.run.config.command_line(Suggest::Patch);
+            let hint = format!("correct the cause, and run `{patch}`, which starts with this host");
+            found.push(CheckId::FailedCommand.warning(host, message, hint));
+            continue;
+        }
         let only = &[hosts.run.name(host)];
         let options = &["--", IDLE_COMMAND].map(str::to_owned);
         let roll = hosts
@@ -65,7 +72,7 @@ pub(crate) fn has_failed_command(node: &Node) -> bool {
 /// Warns if a run puts workloads on a host on which a command has failed, without running a command
 /// there first.
 pub(crate) fn failed_commands(hosts: &Hosts) -> Vec<Finding> {
-    let is_roll = matches!(hosts.run.inputs.job, Job::Roll(_));
+    let is_roll = matches!(hosts.run.inputs.job, Job::Roll(_) | Job::Patch(_));
     let agenda = if is_roll {
         Agenda::of(hosts)
     } else {
@@ -73,7 +80,8 @@ pub(crate) fn failed_commands(hosts: &Hosts) -> Vec<Finding> {
     };
     let finding = |(host, id, node): (HostId, &str, &Node)| {
         let origin = labels::failed_command(node)?;
-        if agenda.runs_command(host) && !hosts.run.roll().command.is_empty() {
+        let has_command = hosts.run.patches() || !hosts.run.roll().command.is_empty();
+        if agenda.runs_command(host) && has_command {
             return None;
         }
         let (check, state) = if !node.labels.contains_key(LABEL_DRAINED) {
@@ -93,8 +101,42 @@ pub(crate) fn failed_commands(hosts: &Hosts) -> Vec<Finding> {
     listed(hosts).filter_map(finding).collect()
 }
 
+/// Refuses a `patch` that cannot repair a failed host before it changes the others.
+pub(crate) fn before_patch(hosts: &Hosts) -> Vec<Finding> {
+    let (agenda, live) = (Agenda::of(hosts), lock::holder(hosts).map(|by| &by.run_id));
+    let finding = |(host, _, node): (HostId, &str, &Node)| {
+        let origin = labels::failed_command(node).filter(|it| Some(&it.run_id) != live)?;
+        // A drain of `patch` that was killed leaves a mark without an origin, too.
+        let is_roll = !origin.is_patch && !origin.operator.is_empty();
+        let has_no_turn = hosts.run.may_change(host) && agenda.turn(host).is_none();
+        if !is_roll && !has_no_turn {
+            return None;
+        }
+        let only = &[hosts.run.name(host)];
+        let options = &["--", IDLE_COMMAND].map(str::to_owned);
+        let roll = hosts
+            .run
+            .config
+            .command_line(Suggest::Roll { only, options });
+        let first = if is_roll {
+            "repeat the command line of that roll with `--resume`"
+        } else {
+            "patch this host from another machine"
+        };
+        Some(CheckId::FailedCommand.error(
+            host,
+            format!("{} has not succeeded here", origin.describe()),
+            format!("{first}. If you have repaired the host by hand, run `{roll}`"),
+        ))
+    };
+    listed(hosts).filter_map(finding).collect()
+}
+
 /// Says how this roll relates to the unfinished ones.
 pub(crate) fn unfinished_rolls(hosts: &Hosts) -> Vec<Finding> {
+    if hosts.run.patches() {
+        return Vec::new();
+    }
     let agenda = Agenda::of(hosts);
     let mut rolls = Rolls::of(hosts);
     let own = labels::own_key(hosts).and_then(|key| rolls.unfinished.remove(key.as_str()));

@@ -37,6 +37,8 @@ pub(super) struct Origin {
     pub(super) operator: String,
     /// In RFC 3339 format.
     pub(super) started_at: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_patch: bool,
 }
 
 /// The progress of one roll on one node.
@@ -69,6 +71,7 @@ impl Origin {
             run_id: run.run_id.clone(),
             operator: run.roll().operator.clone(),
             started_at: now(run).strftime("%FT%TZ").to_string(),
+            is_patch: run.patches(),
         }
     }
 
@@ -77,8 +80,9 @@ impl Origin {
         if self.operator.is_empty() {
             return "an earlier `roll`".to_owned();
         }
+        let command = if self.is_patch { "patch" } else { "roll" };
         format!(
-            "the `roll` that `{}` started at {}",
+            "the `{command}` that `{}` started at {}",
             self.operator, self.started_at
         )
     }
@@ -90,10 +94,14 @@ impl Origin {
 }
 
 /// Returns the label for the command of this run, or `None` if the managers report no swarm.
+/// `patch` needs none, because the hosts show its progress.
 ///
 /// The command is masked, so a roll can be resumed with a corrected secret. The flags are no part
 /// of the digest either, because adding `--sudo` or `--reboot` may be the fix.
 pub(super) fn own_key(hosts: &Hosts) -> Option<String> {
+    if hosts.run.patches() {
+        return None;
+    }
     let salt = hosts.cluster.swarm_id.as_ref().and_then(Known::get)?;
     let command = hosts.run.config.masked_command(&hosts.run.roll().command);
     let digest = sha256(json!([salt, command]).to_string());

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Admission, AnyStep, Context, Failure, HostId, Target};
+use phase::{Admission, AnyStep, Context, Disruption, Failure, HostId, Target};
 use serde::Serialize;
 
 use super::agenda::Agenda;
@@ -23,7 +23,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What has happened on a host in this run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Milestone {
+pub(crate) enum Milestone {
     CommandStarted,
     /// The command has succeeded, or there is none and the reboot begins.
     Changed,
@@ -68,7 +68,7 @@ fn with_state<T>(run: &Run, access: impl FnOnce(&mut State) -> T) -> T {
 
 /// Notes the labels that the first step of a plan will write.
 pub(crate) fn prepare(hosts: &Hosts) {
-    if matches!(hosts.run.inputs.job, Job::Roll(_)) {
+    if matches!(hosts.run.inputs.job, Job::Roll(_) | Job::Patch(_)) {
         with_state(&hosts.run, |state| *state = State::of(hosts));
     }
 }
@@ -101,7 +101,7 @@ impl State {
             };
             state.unfinished.insert(id, unfinished);
         }
-        if !job.resumes {
+        if !job.resumes && !hosts.run.patches() {
             state.start_over(&agenda, &rolls);
         }
         state
@@ -170,10 +170,11 @@ impl State {
 
     fn finish(&mut self, id: HostId) {
         let node = self.unfinished.remove(&id).and_then(|host| host.node);
-        if let (Some(node), Some(key)) = (node, self.key.clone()) {
+        let Some(node) = node else { return };
+        if let Some(key) = self.key.clone() {
             self.set(&node, &key, None);
-            self.set(&node, LABEL_FAILED, None);
         }
+        self.set(&node, LABEL_FAILED, None);
     }
 }
 
@@ -182,12 +183,12 @@ fn text(value: &impl Serialize) -> String {
 }
 
 /// Returns the last milestone of a host in this run.
-pub(super) fn milestone(run: &Run, id: HostId) -> Option<Milestone> {
+pub(crate) fn milestone(run: &Run, id: HostId) -> Option<Milestone> {
     with_state(run, |state| state.unfinished.get(&id)?.milestone)
 }
 
 /// Records a milestone of a host. `hosts` has its facts from before the reboot.
-pub(super) async fn reach(
+pub(crate) async fn reach(
     cx: &Context<ClusterDomain>,
     id: HostId,
     milestone: Milestone,
@@ -204,7 +205,13 @@ pub(crate) fn admit(
     hosts: &Hosts,
     inner: Box<dyn Admission<ClusterDomain>>,
 ) -> Box<dyn Admission<ClusterDomain>> {
-    if !matches!(hosts.run.inputs.job, Job::Roll(_)) {
+    let is_turn = match hosts.run.inputs.job {
+        Job::Roll(_) => true,
+        // A download must not finish its host, which would remove the mark of a failure.
+        Job::Patch(_) => steps.iter().any(|step| step.disruption > Disruption::Live),
+        _ => false,
+    };
+    if !is_turn {
         return inner;
     }
     Box::new(Recorder {

@@ -37,9 +37,17 @@ pub(super) fn changes(plan: &PlanReport) -> BTreeMap<String, String> {
     // A download changes nothing on the host, and the records of 0.5.0 were made without one.
     let is_change =
         |step: &&PlannedStep| step.changes_host() && step.phase != download_packages::ID;
+    let plan_patches = plan
+        .steps
+        .iter()
+        .any(|step| step.phase.starts_with("patch-"));
     for step in plan.steps.iter().filter(is_change) {
         if !accompanying.into_iter().any(|effect| step.has(effect)) {
-            digests.entry(&step.host).or_default().extend(step.digest);
+            let digest = digests.entry(&step.host).or_default();
+            // All runs of `patch` are the same change, so that unrelated updates erase no failure.
+            if !plan_patches {
+                digest.extend(step.digest);
+            }
         }
     }
     let shorten =

@@ -1,0 +1,246 @@
+//! Decides from the updates and the state of a host what it gets, and describes that.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use configurer::updates::{self, State, Transaction};
+use phase::plan::Prediction;
+use serde::{Serialize as _, Serializer};
+use serde_json::json;
+
+/// The number of packages that a plan names before it only counts the others.
+const NAMED: usize = 3;
+
+/// The updates of one host, and its state at the time of the plan.
+#[derive(Debug, Default)]
+pub struct Work {
+    pub(super) transaction: Transaction,
+    /// The versions that launchpad hides from the package manager, with the names of their
+    /// packages.
+    pub(super) held: Vec<(String, String)>,
+    pub(super) before: State,
+    /// Whether launchpad runs on this host.
+    pub(super) is_own_host: bool,
+}
+
+impl Work {
+    pub(super) fn installs(&self) -> bool {
+        self.packages().next().is_some()
+    }
+
+    pub(super) fn reboots(&self) -> bool {
+        self.has_core_package() || !self.before.new_reasons().is_empty()
+    }
+
+    pub(super) fn has_core_package(&self) -> bool {
+        self.packages().any(updates::is_core)
+    }
+
+    /// A reboot would end the run, and leave the node drained.
+    pub(super) fn is_left_out(&self) -> bool {
+        self.is_own_host && self.reboots()
+    }
+
+    /// Returns the old and the new version of the engine's package, if it is updated.
+    pub(super) fn new_engine(&self) -> Option<(&str, &str)> {
+        let mut all = self.transaction.updates.iter();
+        let (_, update) = all.find(|(name, _)| updates::is_engine(name))?;
+        Some((update.from.as_deref().unwrap_or_default(), &update.to))
+    }
+
+    /// Returns the names of the packages that are updated or repaired.
+    pub(super) fn packages(&self) -> impl Iterator<Item = &str> {
+        let updates = self.transaction.updates.keys();
+        updates.map(String::as_str).chain(self.repairs())
+    }
+
+    /// Returns the failed packages that no update replaces.
+    fn repairs(&self) -> impl Iterator<Item = &str> {
+        let unfinished = self.before.unfinished.keys().map(String::as_str);
+        unfinished.filter(|name| !self.transaction.updates.contains_key(*name))
+    }
+
+    /// Returns the reason for the host's steps, which includes those for its reboot.
+    pub(super) fn why(&self, is_unfinished: bool) -> String {
+        let core: Vec<&str> = self
+            .packages()
+            .filter(|name| updates::is_core(name))
+            .collect();
+        let mut reasons = Vec::new();
+        if is_unfinished {
+            reasons.push("an earlier run has not finished here".to_owned());
+        }
+        match core.len() {
+            0 => {}
+            1 => reasons.push(format!("{} needs a reboot", core[0])),
+            _ => reasons.push(format!("{} need a reboot", some(&core))),
+        }
+        reasons.extend(self.before.new_reasons().iter().map(ToString::to_string));
+        if reasons.is_empty() && self.installs() {
+            return "updates are available".to_owned();
+        } else if reasons.is_empty() {
+            return "the hooks of an earlier run have not finished".to_owned();
+        }
+        reasons.join("; ")
+    }
+
+    pub(super) fn versions(&self) -> Vec<Prediction> {
+        let updates = self.transaction.updates.iter();
+        let updates = updates.map(|(name, update)| (name, json!(update.from), json!(update.to)));
+        let removals = self.transaction.removals.iter();
+        let removals = removals.map(|(name, version)| (name, json!(version), json!(null)));
+        let prediction = |(name, from, to)| Prediction {
+            fact: format!("packages.{name}"),
+            from,
+            to,
+        };
+        updates.chain(removals).map(prediction).collect()
+    }
+}
+
+impl fmt::Display for Work {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let updates: Vec<&str> = self
+            .transaction
+            .updates
+            .keys()
+            .map(String::as_str)
+            .collect();
+        let repairs: Vec<&str> = self.repairs().collect();
+        let removals = self.transaction.removals.iter();
+        let removals: Vec<_> = removals
+            .map(|(name, old)| format!("{name} {old}"))
+            .collect();
+        let mut parts = Vec::new();
+        if !updates.is_empty() {
+            parts.push(format!(
+                "install {} ({})",
+                count(updates.len()),
+                some(&updates)
+            ));
+        }
+        if !repairs.is_empty() {
+            parts.push(format!("complete the installation of {}", some(&repairs)));
+        }
+        if !removals.is_empty() {
+            parts.push(format!("remove {}", removals.join(", ")));
+        }
+        if parts.is_empty() {
+            return f.write_str("check the packages and the node");
+        }
+        f.write_str(&parts.join(", and "))
+    }
+}
+
+impl Work {
+    pub(super) fn serialize_packages<S: Serializer>(
+        &self,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        let updates = self.transaction.updates.iter();
+        let updates: BTreeMap<_, _> = updates.map(|(name, update)| (name, &update.to)).collect();
+        let repairs: Vec<&str> = self.repairs().collect();
+        json!({ "updates": updates, "repairs": repairs, "removals": self.transaction.removals })
+            .serialize(serializer)
+    }
+}
+
+pub(super) fn count(updates: usize) -> String {
+    format!("{updates} update{}", if updates == 1 { "" } else { "s" })
+}
+
+/// Names a few packages, and counts the others.
+pub(super) fn some(names: &[&str]) -> String {
+    if names.len() <= NAMED + 1 {
+        return names.join(", ");
+    }
+    format!(
+        "{} and {} more",
+        names[..NAMED].join(", "),
+        names.len() - NAMED
+    )
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use configurer::updates::Update;
+
+    use super::*;
+
+    /// `updates` has entries of the form `NAME OLD NEW`. The other arguments are sections of a
+    /// state.
+    pub(in crate::maintenance::patch) fn work(
+        updates: &[&str],
+        unfinished: &str,
+        system: &str,
+    ) -> Work {
+        let mut work = Work::default();
+        for entry in updates {
+            let words: Vec<&str> = entry.split(' ').collect();
+            let (from, to) = (Some(words[1].to_owned()), words[2].to_owned());
+            work.transaction
+                .updates
+                .insert(words[0].to_owned(), Update { from, to });
+        }
+        let state = format!(
+            "== installed\nbash 5\n== unfinished\n{unfinished}\n== system\n{system}\n\
+             == before-reboot\n== end\n"
+        );
+        work.before = State::parse(&state).unwrap();
+        work
+    }
+
+    #[test]
+    fn ordinary_updates_need_no_reboot() {
+        let work = work(&["a 1 2", "b 1 2", "c 1 2", "d 1 2", "tzdata 1 2"], "", "");
+
+        assert!(work.installs() && !work.reboots());
+        assert_eq!(work.to_string(), "install 5 updates (a, b, c and 2 more)");
+    }
+
+    #[test]
+    fn the_reason_names_core_packages_and_requests() {
+        let work = work(
+            &["libc6 1 2", "tzdata 1 2"],
+            "",
+            "request /run/reboot-required",
+        );
+
+        assert!(work.reboots());
+        assert_eq!(
+            work.why(false),
+            "libc6 needs a reboot; /run/reboot-required asks for a reboot"
+        );
+    }
+
+    #[test]
+    fn an_interrupted_run_loses_no_reboot() {
+        let marked = work(&[], "", "marked");
+        let half_installed = work(&[], "libc6 2", "");
+
+        assert!(marked.reboots() && !marked.installs());
+        assert!(half_installed.reboots() && half_installed.installs());
+    }
+
+    #[test]
+    fn a_failed_package_is_repaired_unless_an_update_replaces_it() {
+        let work = work(&["a 1 2"], "a 1\nb 1", "");
+
+        assert_eq!(
+            work.to_string(),
+            "install 1 update (a), and complete the installation of b"
+        );
+    }
+
+    #[test]
+    fn the_own_host_is_left_out_only_if_it_needs_a_reboot() {
+        for (update, is_left_out) in [("tzdata 1 2", false), ("systemd 1 2", true)] {
+            let work = Work {
+                is_own_host: true,
+                ..work(&[update], "", "")
+            };
+
+            assert_eq!(work.is_left_out(), is_left_out);
+        }
+    }
+}
