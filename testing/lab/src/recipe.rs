@@ -15,5 +15,6 @@ pub(crate) mod rpm_host;
 pub(crate) mod rpms;
 pub(crate) mod services;
 pub(crate) mod stand_ins;
+pub(crate) mod updates;
 
 pub(crate) use images::{Images, Systems, ensure};

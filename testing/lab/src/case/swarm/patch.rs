@@ -1,0 +1,257 @@
+//! `patch` with real package managers, while a service with two replicas runs on the workers.
+
+mod hosts;
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use rustix::process::Signal;
+
+use self::hosts::{Snapshot, offer, on_all};
+use super::serving::{web, while_serving};
+use crate::case::TestContext;
+use crate::case::interrupted::wait_for;
+use crate::lab::{Config, Flavour};
+use crate::recipe::packages::{NEW_CHANNEL, OLD_CHANNEL};
+
+const PATCH: &[&str] = &["patch", "--yes"];
+
+const END: Duration = Duration::from_secs(60);
+
+/// Ordinary updates on a plain swarm.
+pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
+    let config = test.lab.swarm_config();
+    set_up(test, &config).await?;
+    library(test, &config).await.context("a library")?;
+    kernel(test, &config).await.context("a kernel")
+}
+
+/// Everything that can go wrong, on a plain swarm.
+pub(crate) async fn run_failures(test: &mut TestContext) -> Result<()> {
+    let config = test.lab.swarm_config();
+    set_up(test, &config).await?;
+    refusals(test, &config).await.context("bad repositories")?;
+    failed_script(test, &config)
+        .await
+        .context("a failed script")?;
+    failed_roll(test, &config).await.context("a failed roll")?;
+    killed(test, &config).await.context("a killed run")?;
+    new_engine(test, &config).await.context("a new engine")?;
+    breaking(test, &config).await.context("a breaking update")
+}
+
+/// MKE, with apt on the manager, and dnf and zypper on the workers.
+pub(crate) async fn run_mixed(test: &mut TestContext) -> Result<()> {
+    test.lab.add_hosts(&["w1".parse()?], Flavour::Rocky).await?;
+    test.lab.add_hosts(&["w2".parse()?], Flavour::Sles).await?;
+    let config = test.lab.config();
+    set_up(test, &config).await?;
+    // The channel now has a newer engine.
+    let (old, new) = (OLD_CHANNEL, NEW_CHANNEL);
+    on_all(
+        test,
+        &format!("sed -i s/{old}/{new}/ $(grep -rl {old} /etc/apt /etc/yum.repos.d /etc/zypp)"),
+    )
+    .await?;
+    let engines = on_all(test, "dockerd --version").await?;
+
+    library(test, &config).await.context("a library")?;
+    refusals(test, &config).await.context("bad repositories")?;
+    kernel(test, &config).await.context("a kernel")?;
+    failed_script(test, &config)
+        .await
+        .context("a failed script")?;
+
+    let now = on_all(test, "dockerd --version").await?;
+    test.check_equal("the engines", now, engines);
+    Ok(())
+}
+
+async fn set_up(test: &mut TestContext, config: &Config) -> Result<()> {
+    test.expect(config, &["apply"], 0).await?;
+    hosts::install_initial_packages(test).await?;
+    let web = web("test ! -e /srv/broken");
+    let create = format!(
+        "docker service create --quiet --replicas 2 --constraint node.role==worker \
+         --mount type=bind,src=/srv,dst=/srv {web}"
+    );
+    test.lab.host("m1")?.sh(&create).await?;
+    test.expect(config, &["patch", "--dry-run"], 0).await?;
+    test.moment("deployed").await
+}
+
+async fn library(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "library").await?;
+    on_all(test, "echo edited >/etc/libdemo.conf").await?;
+    let before = Snapshot::take(test).await?;
+
+    let plan = test
+        .expect(config, &["patch", "--dry-run", "--verbose"], 3)
+        .await?;
+    test.check_contains(&plan, "packages.libdemo: 1.0");
+    hosts::check_versions(test, "libdemo", &["1.0"; 3]).await?;
+    let text = while_serving(test, config, PATCH, 0).await?;
+
+    test.check_contains(&text, "/etc/libdemo.conf was edited");
+    test.check_contains(&text, "1 update installed, no reboot");
+    hosts::check_versions(test, "libdemo", &["1.1"; 3]).await?;
+    let files = on_all(test, "cat /etc/libdemo.conf").await?;
+    test.check_equal("the edited files", files, vec!["edited".to_owned(); 3]);
+    before.check_undisturbed(test).await
+}
+
+async fn kernel(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "kernel").await?;
+    let before = Snapshot::take(test).await?;
+
+    let text = while_serving(test, config, PATCH, 0).await?;
+
+    test.check_contains(&text, "after a reboot, the kernel 99.0.0-1 is installed");
+    before.check_reboots(test, &[1; 3]).await?;
+    hosts::check_versions(test, "linux-image-99", &["1.0"; 3]).await?;
+    if config.to_yaml().contains("kind: swarm") {
+        test.check_contains(&text, "moby-engine 28 is held back");
+        hosts::check_versions(test, "moby-engine", &["27.2"; 3]).await?;
+    }
+
+    let before = Snapshot::take(test).await?;
+    test.expect(config, &["patch", "--dry-run"], 0).await?;
+    test.expect(config, PATCH, 0).await?;
+    before.check_undisturbed(test).await
+}
+
+/// Each fault is on the last host, and must stop the run before it changes the first.
+async fn refusals(test: &mut TestContext, config: &Config) -> Result<()> {
+    const UNREADABLE: &str = "a package repository cannot be read";
+    let before = Snapshot::take(test).await?;
+    let unsigned = "for file in $(find . -name InRelease -o -name repomd.xml); do \
+                    sed -i 's/Origin: Lab/Origin: Bad/; s/<revision>/&1/' $file; done";
+    for (name, fault, message) in [
+        ("w1", "rm -r ./*", UNREADABLE),
+        ("w2", "rm -r ./*", UNREADABLE),
+        ("w2", unsigned, UNREADABLE),
+        (
+            "w1",
+            "find . -name 'linux-image-99*' -delete",
+            "cannot download updates",
+        ),
+        (
+            "w2",
+            "find . -name 'linux-image-99*' -delete",
+            "cannot download updates",
+        ),
+        (
+            "w2",
+            "mkdir -p /boot; mount -t tmpfs -o size=1m boot /boot",
+            "/boot has 1 MiB free",
+        ),
+    ] {
+        offer(test, "kernel").await?;
+        let host = test.lab.host(name)?.clone();
+        host.sh(&format!("cd {}; {fault}", hosts::REPOSITORY))
+            .await?;
+        let text = test.expect(config, PATCH, 1).await.context(fault)?;
+        test.check_contains(&text, message);
+        host.sh("! mountpoint -q /boot || umount /boot").await?;
+    }
+    hosts::check_versions(test, "linux-image-lab", &["1.0"; 3]).await?;
+
+    offer(test, "initial").await?;
+    let remove = format!("rm -r {}/*", hosts::REPOSITORY);
+    for name in ["w1", "w2"] {
+        test.lab.host(name)?.sh(&remove).await?;
+    }
+    let skip = ["patch", "--yes", "--skip-check", "package-refresh"];
+    let text = test.expect(config, &skip, 0).await?;
+    test.check_contains(&text, UNREADABLE);
+    before.check_undisturbed(test).await
+}
+
+/// The script fails on both workers. w1 is repaired by hand, and w2 by a corrected package.
+async fn failed_script(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "failing").await?;
+    test.lab.host("m1")?.sh("touch /srv/repaired").await?;
+    let before = Snapshot::take(test).await?;
+
+    for _ in 0..2 {
+        let text = while_serving(test, config, PATCH, 1).await?;
+        test.check_contains(&text, "an update has failed");
+        before.check_reboots(test, &[1, 0, 0]).await?;
+        hosts::check_versions(test, "flaky", &["1.1", "1.1", "1.0"]).await?;
+        hosts::check_drained(test, "w1").await?;
+    }
+
+    let status = test.expect(config, &["status"], 0).await?;
+    test.check_contains(&status, "the `patch` that");
+
+    test.lab.host("w1")?.sh("touch /srv/repaired").await?;
+    while_serving(test, config, PATCH, 1).await?;
+    before.check_reboots(test, &[1, 1, 0]).await?;
+    hosts::check_drained(test, "w2").await?;
+
+    // The other hosts now have an update, too, but must wait for w2.
+    offer(test, "corrected").await?;
+    let plan = test.expect(config, &["patch", "--dry-run"], 3).await?;
+    test.check_contains(&plan, "Patch unfinished workers");
+    while_serving(test, config, PATCH, 0).await?;
+    before.check_reboots(test, &[1; 3]).await?;
+    hosts::check_versions(test, "flaky", &["1.2"; 3]).await?;
+    hosts::check_drained(test, "").await
+}
+
+async fn failed_roll(test: &mut TestContext, config: &Config) -> Result<()> {
+    let only = format!("--only={}", test.lab.host("w2")?.ip);
+    super::roll(test, config, &format!("{only} -- false"), 1).await?;
+
+    let text = test.expect(config, PATCH, 1).await?;
+
+    test.check_contains(&text, "with `--resume`");
+    super::roll(test, config, &format!("{only} -- true"), 0).await?;
+    test.expect(config, PATCH, 0).await.map(drop)
+}
+
+/// The install on w1 outlives its run, and the next run starts without any local state.
+async fn killed(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "slow").await?;
+    let worker = test.lab.host("w1")?.clone();
+    worker.sh("touch /srv/hold").await?;
+    let before = Snapshot::take(test).await?;
+
+    let mut run = test.start(config, PATCH)?;
+    run.until(wait_for(&worker, "test -e /srv/installing"))
+        .await?;
+    run.signal(Signal::KILL)?;
+    run.finish(END).await?;
+    worker.kill_ssh_sessions().await?;
+    worker.sh("rm /srv/hold").await?;
+    crate::cache::remove(&test.lab.home().join(".mirantis-launchpad"))?;
+    while_serving(test, config, &["patch", "--yes", "--break-lock"], 0).await?;
+
+    before.check_reboots(test, &[1; 3]).await?;
+    hosts::check_versions(test, "intel-microcode", &["1.2"; 3]).await?;
+    hosts::check_drained(test, "").await?;
+    hosts::check_clean(test).await
+}
+
+async fn new_engine(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "kernel").await?;
+
+    test.expect(
+        config,
+        &["patch", "--yes", "--upgrade-engine", "--only=manager"],
+        0,
+    )
+    .await?;
+
+    hosts::check_versions(test, "moby-engine", &["28.0", "27.1", "27.1"]).await
+}
+
+async fn breaking(test: &mut TestContext, config: &Config) -> Result<()> {
+    offer(test, "breaking").await?;
+
+    for _ in 0..2 {
+        let text = while_serving(test, config, PATCH, 1).await?;
+        test.check_contains(&text, "`web`");
+    }
+    Ok(())
+}

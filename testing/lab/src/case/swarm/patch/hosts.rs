@@ -1,0 +1,144 @@
+//! Offers updates to the hosts, and checks what has happened to them.
+
+use anyhow::Result;
+use futures_util::future::try_join_all;
+
+use crate::case::TestContext;
+use crate::command::Cmd;
+use crate::recipe::updates::{self, Format};
+
+/// Each host has its own copy of the repository, so that a fault can affect only one.
+pub(super) const REPOSITORY: &str = "/var/lib/lab-updates";
+
+const INSTALL: &str = r#"
+set -eu
+repository="[updates]
+name=updates
+enabled=1
+baseurl=file://$1
+gpgcheck=1
+gpgkey=file://$1/repodata/repomd.xml.key"
+if command -v dpkg >/dev/null; then
+    echo "deb copy:$1 updates main" >/etc/apt/sources.list.d/updates.list
+    dpkg -i $(find "$1" -name '*.deb')
+else
+    rpm -i "$1"/*.rpm
+    if [ -d /etc/zypp ]; then place=/etc/zypp/repos.d; else place=/etc/yum.repos.d; fi
+    echo "$repository" >$place/updates.repo
+fi
+# Counts the boots.
+cat >/etc/systemd/system/count-boots.service <<END
+[Unit]
+DefaultDependencies=no
+After=local-fs.target
+[Service]
+Type=oneshot
+ExecStart=sh -c "echo >>/srv/boots"
+[Install]
+WantedBy=sysinit.target
+END
+systemctl enable --quiet count-boots.service
+: >/srv/boots
+"#;
+
+/// Runs a script on all hosts, and returns the outputs in their order.
+pub(super) async fn on_all(test: &TestContext, script: &str) -> Result<Vec<String>> {
+    let all = try_join_all(test.lab.hosts.iter().map(|host| host.sh(script))).await?;
+    Ok(all.iter().map(|run| run.text().to_owned()).collect())
+}
+
+pub(super) async fn install_initial_packages(test: &TestContext) -> Result<()> {
+    offer(test, "initial").await?;
+    on_all(test, &format!("set -- {REPOSITORY}\n{INSTALL}"))
+        .await
+        .map(drop)
+}
+
+/// Replaces the repository of all hosts with one of [`updates`].
+pub(super) async fn offer(test: &TestContext, name: &str) -> Result<()> {
+    let lab = &test.lab;
+    for host in &lab.hosts {
+        let script = format!("rm -rf {REPOSITORY}; command -v dpkg || :");
+        let has_dpkg = !host.sh(&script).await?.text().is_empty();
+        let format = if has_dpkg { Format::Deb } else { Format::Rpm };
+        let built = updates::ensure(&lab.paths, &lab.images.keys, format, lab.progress).await?;
+        Cmd::new("docker")
+            .arg("cp")
+            .arg(built.join(name))
+            .arg(format!("{}:{REPOSITORY}", host.container()))
+            .run()
+            .await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn check_versions(
+    test: &mut TestContext,
+    name: &str,
+    wanted: &[&str],
+) -> Result<()> {
+    let script = format!(
+        "dpkg-query -W -f '${{Version}}' {name} 2>/dev/null || \
+         rpm -q --qf '%{{VERSION}}' {name} || :"
+    );
+    let found = on_all(test, &script).await?;
+    test.check_equal(
+        &format!("the versions of {name}"),
+        found.join(" "),
+        wanted.join(" "),
+    );
+    Ok(())
+}
+
+/// `wanted` is the name of the only node that is not active, if any.
+pub(super) async fn check_drained(test: &mut TestContext, wanted: &str) -> Result<()> {
+    let list =
+        "docker node ls --format '{{.Hostname}} {{.Availability}}' | sed '/Active/d; s/ .*//'";
+    let found = test.lab.host("m1")?.sh(list).await?;
+    test.check_equal("the drained nodes", found.text(), wanted);
+    Ok(())
+}
+
+pub(super) async fn check_clean(test: &mut TestContext) -> Result<()> {
+    let left = on_all(test, "ls -d /var/cache/launchpad-* 2>/dev/null || :").await?;
+    test.check_equal("the leftovers", left.concat(), String::new());
+    Ok(())
+}
+
+/// The number of boots and the containers of the service on each host.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Snapshot {
+    boots: Vec<usize>,
+    containers: Vec<String>,
+}
+
+impl Snapshot {
+    pub(super) async fn take(test: &TestContext) -> Result<Self> {
+        let boots = on_all(test, "wc -l </srv/boots").await?;
+        Ok(Self {
+            boots: boots
+                .iter()
+                .map(|count| count.parse())
+                .collect::<Result<_, _>>()?,
+            containers: on_all(test, "docker ps -q --filter name=web").await?,
+        })
+    }
+
+    pub(super) async fn check_undisturbed(self, test: &mut TestContext) -> Result<()> {
+        let now = Self::take(test).await?;
+        test.check_equal("the boots and the containers", now, self);
+        check_clean(test).await
+    }
+
+    pub(super) async fn check_reboots(
+        &self,
+        test: &mut TestContext,
+        wanted: &[usize],
+    ) -> Result<()> {
+        let now = Self::take(test).await?;
+        let pairs = now.boots.iter().zip(&self.boots);
+        let reboots: Vec<usize> = pairs.map(|(now, before)| now - before).collect();
+        test.check_equal("the reboots", &reboots[..], wanted);
+        Ok(())
+    }
+}
