@@ -87,6 +87,8 @@ pub struct Summary {
     restart_engine: usize,
     /// Hosts that run the command of `roll`, and do not reboot.
     run_command: usize,
+    /// Whether that command is the install of `patch`.
+    installs_updates: bool,
     /// Hosts on which only containers restart.
     restart_containers: usize,
     /// Whether a restore uninstalls MKE. Its step names only the host that executes it.
@@ -151,6 +153,8 @@ impl Summary {
             restart: restart.len(),
             restart_engine: engines.len(),
             run_command: commands.len(),
+            installs_updates: changing()
+                .any(|step| step.has(Effect::RunsCommand) && step.kind == phase::StepKind::Upgrade),
             restart_containers: restart_only.len() - engines.len() - commands.len(),
             replaces_mke: plan.has(Effect::ReplacesMke),
             reboot: reboot.len(),
@@ -215,7 +219,11 @@ impl fmt::Display for Summary {
                 "restarts containers",
                 "restart containers",
             ),
-            (self.run_command, "runs your command", "run your command"),
+            if self.installs_updates {
+                (self.run_command, "needs no reboot", "need no reboot")
+            } else {
+                (self.run_command, "runs your command", "run your command")
+            },
             (self.reboot, "reboots", "reboot"),
             (losing, "loses software or data", "lose software or data"),
         ];

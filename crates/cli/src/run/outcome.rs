@@ -1,9 +1,11 @@
 //! The result of a command, for `--output json` and `--notify`.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use phase::event::NextCommand;
 use phase::{Domain as _, Ending, Failure};
+use product::maintenance::patch::results::{self, Patched};
 use product::run::ClusterDomain;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -33,6 +35,9 @@ pub(crate) struct Outcome {
     skipped_checks: Vec<String>,
     next: Vec<NextCommand>,
     backups: Vec<String>,
+    /// What `patch` has done, by host.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    patched: BTreeMap<String, Patched>,
     pub(crate) directory: Option<String>,
     plan: Option<Value>,
     earlier_plans: Vec<Value>,
@@ -68,6 +73,7 @@ impl Outcome {
             skipped_checks: ClusterDomain::skipped_checks(&finished.run),
             next: fold.next().to_vec(),
             backups: ended.map(|ended| ended.backups.clone()).unwrap_or_default(),
+            patched: results::by_host(&finished.run),
             directory: directory.map(|path| path.display().to_string()),
             plan: None,
             earlier_plans: Vec::new(),
@@ -110,6 +116,7 @@ impl Outcome {
             skipped_checks: Vec::new(),
             next: Vec::new(),
             backups: Vec::new(),
+            patched: BTreeMap::new(),
             directory: None,
             plan: None,
             earlier_plans: Vec::new(),

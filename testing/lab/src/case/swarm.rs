@@ -8,6 +8,7 @@ pub(super) mod localhost;
 pub(super) mod mounts;
 pub(super) mod ordinary;
 pub(super) mod packages;
+pub(super) mod patch;
 pub(super) mod recovery;
 mod reset;
 pub(super) mod resume;
