@@ -83,6 +83,9 @@ fn of_curl<'t>(words: &[&'t str]) -> Vec<&'t str> {
             Some(_) => word,
         };
         found.extend(after_colon(account));
+        // Many APIs take a token as the user name, with an empty password.
+        let token = account.trim_matches(['"', '\'']).strip_suffix(':');
+        found.extend(token.filter(|token| !token.contains([':', '$', '`'])));
     }
     found
 }

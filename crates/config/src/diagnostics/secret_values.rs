@@ -410,6 +410,7 @@ mod tests {
             ("tool --key /etc/tool.pem --token=$(cat file)", &[]),
             ("mysql --password --host=database -p -uadmin1", &[]),
             ("curl -output:file.txt https://host/", &[]),
+            ("curl -fsSu 't0k3nABC:' https://host/", &["t0k3nABC"]),
             ("echo harmless || docker swarm unlock", &[]),
             ("echo harmless | docker swarm unlock-key", &[]),
             ("su -c 'curl -su ci:s3cr3t host' ops", &["s3cr3t"]),
