@@ -117,6 +117,7 @@ checks! {
     PendingHooks "pending-hooks" Required Run "an unfinished run has not completed `hooks.maintenance.after` of a host"
     UnfinishedRoll "unfinished-roll" Required Run "a `roll` has not finished on some hosts"
     FailedCommand "failed-command" Required Run "the command of a `roll` has failed on the host, or its result is unknown"
+    CommandRunning "command-running" Skippable Run "the command of an earlier `roll` still runs on the host"
     NothingToResume "nothing-to-resume" Required Run "`--resume` finds no roll that it can complete"
     UnlistedNode "unlisted-node" Required Run "a node has no host in the configuration"
     ListedNode "listed-node" Required Run "`spec.cluster.remove` lists the current node of a host in the configuration"

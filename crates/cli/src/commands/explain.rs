@@ -170,7 +170,7 @@ fn guide(check: CheckId) -> &'static str {
         ClusterName => "safety.md#the-cluster-name",
         NodeRole | MkeDemotion => "change.md#change-a-role",
         NodeInactive | ManagerInactive => "change.md#take-a-node-out-for-repairs",
-        LeftDrained | UnfinishedRoll | FailedCommand | NothingToResume => {
+        LeftDrained | UnfinishedRoll | FailedCommand | CommandRunning | NothingToResume => {
             "upgrade.md#after-a-failure-or-ctrl-c"
         }
         PendingHooks => "configuration.md#maintenance-hooks",

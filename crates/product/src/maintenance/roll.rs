@@ -8,9 +8,11 @@
 //! | `labels` | the format of those labels |
 //! | [`agenda`] | what is left to do on each host, and which hosts go first |
 //! | [`progress`] | writes the labels during a run |
+//! | `earlier_command` | waits for a command that has outlived its run |
 //! | `findings` | what `status` and plans say about them |
 
 pub mod agenda;
+mod earlier_command;
 pub(crate) mod findings;
 mod labels;
 pub mod progress;
@@ -172,7 +174,12 @@ impl Upgrade for Roll {
         hosts: &Hosts,
     ) -> Result<(), Failure> {
         mounts::record(cx, id, hosts).await?;
-        let result = match (task, progress::milestone(&cx.run, id)) {
+        let milestone = progress::milestone(&cx.run, id);
+        if milestone.is_none() {
+            let ended = Box::pin(earlier_command::wait(cx, id, hosts)).await;
+            ended.map_err(Failure::stopping_run)?;
+        }
+        let result = match (task, milestone) {
             (Task::Run { .. }, None) => run_and_check(cx, id, hosts).await,
             (Task::Reboot, None | Some(Milestone::Changed)) => reboot_host(cx, id, hosts).await,
             _ => Ok(()),
@@ -305,7 +312,8 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
     let (host, job) = (cx.run.host(id)?, cx.run.roll());
     let command = Command::words(job.command.iter().cloned(), Effect::Change)
         .title(shown_command(&cx.run))
-        .timeout(job.timeout);
+        .timeout(job.timeout)
+        .env(earlier_command::VARIABLE, cx.run.run_id.clone());
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
     let environment = cx.run.environment(id).into_iter();
     let command = environment.fold(command, |command, (name, value)| command.env(name, value));

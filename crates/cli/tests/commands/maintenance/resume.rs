@@ -238,6 +238,28 @@ async fn a_failed_command_of_an_earlier_release_keeps_its_node_drained() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_roll_that_repairs_a_drained_node_returns_it_to_service() {
+    let site = site(&["m1", "w1", "w2"], &[]).await;
+    let stop = "roll --yes --only w1 --sudo -- systemctl stop docker.socket docker";
+    site.expect(stop, 1).await;
+
+    site.expect("roll --yes --only w1 --sudo -- systemctl start docker", 0)
+        .await;
+
+    assert_no_trace(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resuming_with_reboots_says_that_the_finished_hosts_get_none() {
+    let site = site(&["m1", "w1"], &["w1"]).await;
+    site.expect(&ROLL.replace(" --reboot", ""), 1).await;
+
+    let plan = site.expect(&RESUME.replace("--yes", "--dry-run"), 3).await;
+
+    assert_has(&plan.stderr, "its finished hosts are not rebooted");
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_only_manager_may_be_stopped_by_the_command() {
     let site = site(&["m1"], &[]).await;
     let stop = "echo systemctl stop docker.socket docker >>/root/patch";

@@ -9,7 +9,7 @@ use configurer::Boot;
 use phase::{Domain as _, HostId};
 
 use super::labels::{self, Pending, Rolls, Stage};
-use crate::facts::{Availability, Facts, LABEL_DRAINED, Node};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState};
 use crate::maintenance::patch::{self, Need};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::unlisted_nodes::node_of;
@@ -26,7 +26,7 @@ pub(crate) struct Turn {
     pub(super) work: Work,
     /// Set if an earlier run has stopped in the middle of this host's turn.
     pub(crate) interruption: Option<Interruption>,
-    /// Whether that run has left the node drained. It then stays so until its turn has succeeded.
+    /// Whether an earlier run has drained the node, and only a successful turn returns it.
     pub(super) is_drained: bool,
     pub(super) is_first: bool,
 }
@@ -58,11 +58,13 @@ impl Agenda {
                 continue;
             };
             let interruption = listed.and_then(|(_, node)| interruption(node, pending));
+            // `return-nodes` skips a node that is down, and this turn may be its repair.
+            let stays = |node: &Node| interruption.is_some() || node.state != NodeState::Ready;
             let mut turn = Turn {
                 node: listed.map(|(id, _)| id.clone()),
                 work,
                 interruption,
-                is_drained: interruption.is_some() && listed.is_some_and(|(_, it)| is_drained(it)),
+                is_drained: listed.is_some_and(|(_, it)| is_drained(it) && stays(it)),
                 is_first: interruption.is_some(),
             };
             if hosts.run.patches() {

@@ -28,8 +28,13 @@ pub(crate) fn for_status(hosts: &Hosts) -> Vec<Finding> {
         let pending: Vec<HostId> = pending.map(|(host, _, _)| host).collect();
         let failed = pending.iter().filter(|host| failed.remove(host).is_some());
         let failed: Vec<&str> = failed.map(|host| hosts.run.name(*host)).collect();
-        let mut message = format!("{} has not finished here", latest(nodes).describe());
+        let origin = latest(nodes);
+        let mut message = format!("{} has not finished here", origin.describe());
         let mut hint = "to continue the roll, repeat its command line with `--resume`".to_owned();
+        if !origin.run_id.is_empty() {
+            let id = &origin.run_id;
+            hint = format!("{hint}. On the operator's machine, `runs` lists it as {id}");
+        }
         if !failed.is_empty() {
             let failed = phase::fold::some(&failed);
             message = format!("{message}, and a command has not succeeded on {failed}");
@@ -154,7 +159,8 @@ pub(crate) fn unfinished_rolls(hosts: &Hosts) -> Vec<Finding> {
                 latest(&nodes).describe(),
                 names(hosts, &nodes)
             );
-            let hint = "to continue only with the unfinished hosts, add `--resume`";
+            let hint = "to continue only with the unfinished hosts, add `--resume`. Once this run \
+                        has begun, all its hosts count as unfinished";
             found.push(CheckId::UnfinishedRoll.warning(None, message, hint));
         }
     }
@@ -223,7 +229,13 @@ fn resumption(
         let hint = "if it is already done, leave it out with `--only`";
         CheckId::UnfinishedRoll.warning(host, message, hint)
     };
-    outside.map(warning).collect()
+    let mut found: Vec<Finding> = outside.map(warning).collect();
+    if hosts.run.roll().reboots && own.values().all(|node| !node.reboots) {
+        let message = format!("{roll} had no `--reboot`, so its finished hosts are not rebooted");
+        let hint = "afterwards, reboot them with `roll --reboot`, and select them with `--only`";
+        found.push(CheckId::UnfinishedRoll.warning(None, message, hint));
+    }
+    found
 }
 
 /// Returns the hosts that have a node, each with the id of that node.

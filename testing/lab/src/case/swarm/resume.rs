@@ -9,6 +9,8 @@ use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
 use crate::lab::Config;
 
+const END: Duration = Duration::from_secs(120);
+
 /// The password is there to show that a masked command can be resumed.
 const WORK: &[&str] = &[
     "--reboot",
@@ -45,7 +47,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let mut roll = test.start(&config, &[&["roll", "--yes"], WORK].concat())?;
     roll.until(wait_for(&leader, FIRST_IS_DONE)).await?;
     roll.signal(Signal::KILL)?;
-    roll.finish(Duration::from_secs(60)).await?;
+    roll.finish(END).await?;
     std::fs::remove_dir_all(test.lab.home().join(".mirantis-launchpad"))?;
 
     let mut untouched = Vec::new();
@@ -70,13 +72,36 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     test.check_equal("the number of unfinished hosts", named.len(), 0);
     let refused = test.expect(&config, &resume, 1).await?;
     test.check_contains(&refused, "nothing to resume");
+    kill_during_command(test, &config).await?;
     test.expect(&config, &["plan"], 0).await.map(drop)
+}
+
+/// The command outlives the killed run, and the resumed one must not start a second copy beside it.
+async fn kill_during_command(test: &mut TestContext, config: &Config) -> Result<()> {
+    let host = test.lab.host("m2")?.clone();
+    let only = format!("--only={}", host.ip);
+    let script = "echo start >>/srv/copies; until [ -e /srv/go ]; do sleep 0.1; done; \
+                  echo end >>/srv/copies";
+    let work = [&only, "--yes", "--sudo", "--", "sh", "-c", script];
+    let mut killed = test.start(config, &[&["roll"], &work[..]].concat())?;
+    killed.until(wait_for(&host, "test -s /srv/copies")).await?;
+    killed.signal(Signal::KILL)?;
+    killed.finish(END).await?;
+
+    let mut resumed = test.start(config, &[&["roll", "--resume"], &work[..]].concat())?;
+    resumed.until_output("processes still run", END).await?;
+    host.sh("touch /srv/go").await?;
+    resumed.finish(END).await?.expect(0)?;
+
+    let copies = host.sh("xargs </srv/copies").await?;
+    test.check_equal("the copies", copies.text(), "start end start end");
+    Ok(())
 }
 
 /// Returns the hosts on which `status` reports an unfinished roll.
 async fn unfinished(test: &TestContext, config: &Config) -> Result<Vec<String>> {
     let status = test.start(config, &["status", "--output", "json"])?;
-    let status = status.finish(Duration::from_secs(60)).await?.json()?;
+    let status = status.finish(END).await?.json()?;
     let problems = status["problems"].as_array().context("no problems")?;
     let found = problems.iter().find(|it| it["id"] == "unfinished-roll");
     let hosts = found.map(|problem| serde_json::from_value(problem["hosts"].clone()));
