@@ -97,7 +97,7 @@ pub(crate) enum Command {
     #[command(after_help = "Example: launchpad plan prod.yaml --out prod.plan\n\n\
                             Exits with 3 if there is something to change.")]
     Plan(PlanArguments),
-    /// Install operating system updates, and reboot the hosts that need it
+    /// Install system updates, and reboot the hosts that need it
     #[command(after_help = "Example: launchpad patch prod.yaml --yes")]
     Patch(PatchArguments),
     /// Run a command on hosts or reboot them, a few at a time
