@@ -48,8 +48,10 @@ pub(super) fn rollout<U: Upgrade>(
         // This list only names the phases. What they do depends on the rolls that are unfinished.
         list: list(Agenda::default()),
         repair: Box::new(move |hosts| {
-            let list = list(Agenda::of(hosts));
-            Some(Repair { list, first: None })
+            let agenda = Agenda::of(hosts);
+            let first = agenda.first_plan(hosts);
+            let list = list(agenda);
+            Some(Repair { list, first })
         }),
         ..base
     }

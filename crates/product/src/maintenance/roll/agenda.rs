@@ -6,10 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use configurer::Boot;
-use phase::{Domain as _, HostId};
+use phase::{Domain as _, FirstPlan, HostId};
 
 use super::labels::{self, Pending, Rolls, Stage};
 use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState};
+use crate::kubernetes::Kubernetes;
+use crate::kubernetes::connect::responding_manager;
 use crate::maintenance::patch::{self, Need};
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::unlisted_nodes::node_of;
@@ -92,6 +94,22 @@ impl Agenda {
     pub fn drained_nodes(&self) -> BTreeSet<String> {
         let drained = self.0.values().filter(|turn| turn.is_drained);
         drained.filter_map(|turn| turn.node.clone()).collect()
+    }
+
+    /// Returns a preliminary plan if the roll is resumed while MKE is still starting on a rebooted
+    /// manager. The outages of pods can be planned only once MKE answers.
+    pub fn first_plan(&self, hosts: &Hosts) -> Option<FirstPlan> {
+        if !Kubernetes::is_used(hosts) || responding_manager(hosts).is_some() {
+            return None;
+        }
+        let finishing = self.turns().filter(|(_, turn)| turn.work == Work::Finish);
+        let managers = finishing.filter(|(id, _)| hosts.run.is_manager(*id));
+        let managers: BTreeSet<HostId> = managers.map(|(id, _)| id).collect();
+        let takes_down = |turn: &Turn| turn.work != Work::Finish && turn.node.is_some();
+        (!managers.is_empty() && self.0.values().any(takes_down)).then(|| FirstPlan {
+            hosts: managers,
+            reason: "MKE does not answer yet".to_owned(),
+        })
     }
 
     pub(super) fn turn(&self, id: HostId) -> Option<&Turn> {

@@ -39,7 +39,7 @@ impl Trial {
 
 #[test]
 #[ignore = "slow"]
-fn a_roll_that_is_resumed_while_mke_starts_says_that_its_pods_are_unknown() {
+fn a_roll_that_is_resumed_while_mke_starts_announces_the_outages_of_pods() {
     let trial = Trial {
         workers: 2,
         rollout: REBOOT,
