@@ -327,7 +327,7 @@ async fn nodes_drained_by_a_killed_run_are_restored_first() {
     let ran = run(&hosts, &config, line).await;
 
     // w1 and w2 hold all pods, so they were not drained together.
-    let back = "return nodes to service: w1\n";
+    let back = "return nodes to service: w1 (host 10.77.1.2)\n";
     let place = plan.stdout.find(back);
     let upgrade = plan.stdout.find("upgrade MCR");
     assert!(place.is_some() && place < upgrade, "{}", plan.stdout);

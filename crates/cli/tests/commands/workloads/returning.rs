@@ -131,7 +131,7 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
     assert_has(&ran.stderr, "agent [may-not-return]");
     assert_has(&ran.stderr, "`agent` has no ready replica on m");
     assert_replicas(&site, "agent", "2/2").await;
-    assert_has(&site.expect("status", 0).await.stdout, "agent (2/3)");
+    assert_has(&site.expect("status --all", 0).await.stdout, "agent (2/3)");
     site.expect("roll --yes --reboot", 1).await;
     assert_replicas(&site, "agent", "2/2").await;
     paste_cure(&site, &ran).await;

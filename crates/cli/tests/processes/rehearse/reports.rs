@@ -131,8 +131,10 @@ fn report_of_a_restore_shows_the_outage_and_the_restored_mke() {
 
         assert!(!page.contains(">removed<"), "{page}");
         assert!(page.contains(">3.8.8, restored<"), "{page}");
+        let (_, summary) = page.split_once(": MKE 3.8.8 restored from mine-").unwrap();
+        let (_, rest) = summary.split_once(".tar.gpg").unwrap();
         assert!(
-            page.contains(&format!(": MKE 3.8.8 restored{shown} hosts changed")),
+            rest.starts_with(&format!("{shown} hosts changed")),
             "{page}"
         );
         let (_, seen) = page.split_once("API seen down</dt><dd>").unwrap();
