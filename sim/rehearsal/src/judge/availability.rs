@@ -156,6 +156,7 @@ impl Swarm {
             return self.replay(record, false);
         };
         let (host, was_unavailable) = (node.host, node.is_unavailable(layout));
+        let earlier_service = node.service;
         let (name, step) = (&world.hosts[host.0].name, steps.latest_on(host));
         // A host that goes down during its planned reboot was stopped by the run, not by a fault.
         let is_down = matches!(
@@ -185,7 +186,9 @@ impl Swarm {
         let Some(node) = self.nodes.get_mut(&record.node) else {
             return;
         };
-        if steps.is_hook_running() && step.is_none_or(|step| step.is_hook) {
+        // A node that only rejoins during a hook keeps its intended state.
+        let is_changed = node.service != earlier_service;
+        if is_changed && steps.is_hook_running() && step.is_none_or(|step| step.is_hook) {
             node.wanted = node.wanted.map(|_| node.service);
         }
         if !was_unavailable && node.is_unavailable(layout) {

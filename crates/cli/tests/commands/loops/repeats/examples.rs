@@ -54,6 +54,25 @@ fn a_roll_that_is_resumed_while_mke_starts_announces_the_outages_of_pods() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_drained_node_that_rejoins_during_its_hook_must_still_return_to_service() {
+    let trial = Trial {
+        workers: 2,
+        workload: Fragile {
+            shape: Shape::DaemonSet,
+            failure: Failure::Exit(1),
+        },
+        rollout: REBOOT,
+        // The first worker is booting.
+        interruption: (78, 2),
+        actions: vec![Action::Repeat],
+        ..Trial::example()
+    };
+
+    trial.run().unwrap();
+}
+
+#[test]
 fn the_judge_notices_a_repetition_that_has_forgotten_the_first_run() {
     let forget = "for node in w1 w2 w3; do docker node update --label-rm com.mirantis.launchpad.downtime $node; done; true";
     let trial = Trial {
