@@ -12,6 +12,7 @@ mod relapses;
 mod repeating;
 mod returning;
 
+use fake_mke::kubernetes::Operator;
 use fleet::daemon::mke::kubernetes::{Kind, Workload};
 
 use crate::maintenance::roll::{boot_ids, rebooted};
@@ -94,6 +95,24 @@ async fn slow_workloads_stay_up_at_any_concurrency() {
     );
     site.on("m1", "docker service ls | grep ' web .* 2/2 '")
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn a_stateful_pod_stays_while_its_peer_terminates_on_another_node() {
+    for operator in [None, Some(Operator::Cluster), Some(Operator::Proxy)] {
+        let site = Site::installed(THREE, &[]).await;
+        let db = Workload {
+            operator,
+            ends_in: Duration::from_secs(25),
+            ..Workload::new(Kind::StatefulSet, "db")
+        };
+        run_pods(&site, db, &["w1", "w2"]).await;
+
+        site.expect(&format!("{ROLL} --concurrency 2"), 0).await;
+
+        assert_eq!(outages(&site), [""; 0], "{operator:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -259,6 +259,12 @@ impl Ledger {
         self.nodes.keys().cloned().collect()
     }
 
+    /// Returns a workload as each node that is in its downtime saw it before going down.
+    pub(crate) fn before_downtimes(&self, key: &WorkloadKey) -> impl Iterator<Item = &Workload> {
+        let downtimes = self.statuses.downtimes();
+        downtimes.filter_map(|down| down.workloads.get(key))
+    }
+
     pub(crate) fn record_of(&self, node: &NodeId) -> Option<&Record> {
         Some(&self.nodes.get(node)?.record)
     }

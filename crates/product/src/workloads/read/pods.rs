@@ -232,8 +232,11 @@ pub(crate) async fn refresh(
 /// Returns whether the controllers must be read. Their list is large, so pods that are merely starting
 /// are no reason. The failing pods of one ReplicaSet can make up the number while another one serves.
 fn may_lack_pods(now: &Workload, expected: usize) -> bool {
-    now.desired < expected
-        || now.total() < expected && !now.revisions.is_empty() && now.failing().next().is_some()
+    if now.revisions.is_empty() {
+        // Unlike a Deployment, a StatefulSet replaces a terminating pod only after it has ended.
+        return now.desired < expected.max(now.slots.len());
+    }
+    now.desired < expected || now.total() < expected && now.failing().next().is_some()
 }
 
 /// Takes the desired number from the controllers, and adds the other ReplicaSets of a Deployment.
@@ -310,6 +313,24 @@ pub(crate) fn unreadable(error: KubernetesError) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stateful_set_is_asked_for_its_size_while_a_pod_terminates() {
+        let kind = Kind::Pods(Controller {
+            namespace: "default".to_owned(),
+            label: Label::StatefulPod,
+            has_size: true,
+            owner: None,
+            other_hashes: BTreeSet::new(),
+        });
+        let mut db = Workload::new("default/db".to_owned(), kind, false);
+        db.desired = 1;
+        db.slots.insert("serving".to_owned(), Slot::default());
+        assert!(!may_lack_pods(&db, 1));
+
+        db.slots.insert("terminating".to_owned(), Slot::default());
+        assert!(may_lack_pods(&db, 1));
+    }
 
     #[test]
     fn the_pod_of_an_operator_does_not_make_the_lists_match_all_pods() {

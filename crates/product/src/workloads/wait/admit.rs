@@ -258,6 +258,11 @@ impl AdmissionRequest {
         }
         let mut known = Workloads::new();
         pods::merge(&mut known, own.values());
+        // A pod that another drain has evicted may have no successor yet. This node's pod would then pass
+        // for a single replica, whose outage is expected.
+        for key in own.keys() {
+            pods::merge(&mut known, self.state.ledger().before_downtimes(key));
+        }
         own.retain(|_, one| one.kind.is_local());
         self.state
             .ledger()
