@@ -49,6 +49,16 @@ impl<'r> Problems<'r> {
         self.all.rotate_right(1);
     }
 
+    /// Puts the problems that `find` adds ahead of the first known one with this id.
+    pub(super) fn ahead_of(&mut self, id: CheckId, find: impl FnOnce(&mut Self)) {
+        let known = self.all.len();
+        let first = self.all.iter().position(|one| one.id == id.as_str());
+        find(self);
+        if let Some(first) = first {
+            self.all[first..].rotate_left(known - first);
+        }
+    }
+
     pub(super) fn extend(&mut self, findings: impl IntoIterator<Item = Finding>) {
         for finding in findings {
             self.push(finding);

@@ -82,6 +82,19 @@ async fn status_names_the_unfinished_hosts_and_resume_changes_only_them() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn status_names_a_failing_service_before_it_offers_to_resume() {
+    let site = site(HOSTS, &["w1"]).await;
+    site.expect(ROLL, 1).await;
+    let create = "docker service create --detach --name api --constraint node.hostname==w1 nginx";
+    site.on("m1", create).await;
+
+    let status = site.expect("status", 0).await.stdout;
+
+    let (before, _) = status.split_once("[unfinished-roll]").unwrap();
+    assert_has(before, "api (0/1)");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_repetition_warns_and_starts_with_the_failed_host_which_stays_drained() {
     let site = site(HOSTS, &["w1"]).await;
     site.expect(ROLL, 1).await;
