@@ -6,6 +6,7 @@ use fleet::Fleet;
 use fleet::scenario::EventKind;
 use fleet::snapshot::{Snapshot, differences};
 use fleet::traffic::Kind;
+use regex::Regex;
 use rehearsal::Watch;
 
 use crate::harness::trace::Series;
@@ -71,8 +72,28 @@ async fn undisturbed(
     let run = Undisturbed::of(&cluster.fleet, ran, started);
     settle().await;
     check_run(&cluster.fleet, &run.ran)?;
-    let snapshots = cluster.fleet.snapshots();
+    let snapshots = final_state(&cluster);
     Ok((cluster, run, snapshots))
+}
+
+/// Returns the snapshots of the hosts, without the start times of engines in the ownership records.
+/// An engine that a fault has killed starts at another time.
+fn final_state(cluster: &Site) -> Snapshot {
+    const RECORD: &str = "/var/lib/launchpad/owned.json";
+    let start_time = Regex::new(r#"("engine_with_\w+": )\d+"#).unwrap();
+    let mut all = cluster.fleet.snapshots();
+    for name in cluster.hosts.keys() {
+        if let Some(line) = all.get_mut(&format!("{name} file {RECORD}")) {
+            let (mode_and_owner, _) = line.split_once(" file of ").unwrap();
+            let fleet = &cluster.fleet;
+            let text = fleet.host(cluster.id(name), |host| host.files.text(RECORD).unwrap());
+            *line = format!(
+                "{mode_and_owner} {}",
+                start_time.replace_all(&text, "${1}TIME")
+            );
+        }
+    }
+    all
 }
 
 /// Checks that a dry run changes nothing, and that its exit status reports any pending changes.
@@ -142,7 +163,7 @@ async fn disturbed(
     must_succeed(&last)?;
     settle().await;
     let did_nothing = last.printed.contains("Plan: nothing to do");
-    let found: Vec<String> = differences(expected, &cluster.fleet.snapshots())
+    let found: Vec<String> = differences(expected, &final_state(&cluster))
         .into_iter()
         .filter(|line| !is_left_by_another_leader(line) && !has_another_salt(line))
         // MKE names its backup records randomly, and the MSR member list is renumbered on each
