@@ -414,10 +414,9 @@ pub(crate) fn holder_among<'f>(
     facts: impl Iterator<Item = &'f Facts>,
 ) -> Option<&'f LockRecord> {
     let identity = run.cache::<Identity>();
-    let own = run.cache::<Reboots>();
     let is_alive = |lock: &&ObservedLock| {
         let both = identity.0.get().zip(lock.process.as_deref());
-        own.record.get() != Some(&lock.record)
+        lock.record.run_id != run.run_id
             && lock.age_seconds < STALE_AFTER.as_secs()
             && !both.is_some_and(|(process, other)| process.has_ended(other))
     };

@@ -50,6 +50,7 @@ async fn recover_and_apply_restore_three_managers_and_keep_the_workloads() {
 
     assert_snapshot!(plan.transcript());
     assert_has(&ran.stderr, "since the backup, which is 0 min old");
+    assert!(!ran.stderr.contains("[other-run]"), "{}", ran.stderr);
     site.assert_nodes("m1 m4 m5 w1").await;
     site.on("m5", HAS_ALL).await;
 }
