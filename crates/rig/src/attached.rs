@@ -2,6 +2,7 @@
 
 use std::io::{self, Cursor};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
@@ -20,6 +21,10 @@ use crate::redact::Redactor;
 /// Maximum amount of standard output to buffer while waiting for the marker on standard error.
 /// Large enough to hold several SSH channel windows.
 const READ_AHEAD: usize = 16 << 20;
+
+/// Timeout for the login shell and sudo to start the command. The callers' timeouts for their streams
+/// begin only afterwards.
+const START_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A running command.
 ///
@@ -78,6 +83,12 @@ pub(crate) struct Start {
 impl Start {
     /// Sends the program, and skips the login shell's greeting on both output streams.
     pub(crate) async fn begin(self) -> Result<Attached, CommandError> {
+        let (command, limit) = (self.shown.clone(), START_TIMEOUT);
+        let begun = tokio::time::timeout(limit, self.send_program()).await;
+        begun.unwrap_or(Err(CommandError::TimedOut { command, limit }))
+    }
+
+    async fn send_program(self) -> Result<Attached, CommandError> {
         let Process {
             mut stdin,
             stdout,
@@ -180,24 +191,13 @@ async fn read_ahead(
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use tokio::io::DuplexStream;
 
     use super::*;
     use crate::protocol::local::Local;
 
-    #[tokio::test(start_paused = true)]
-    async fn large_output_before_the_stderr_marker_does_not_block() {
-        let output = vec![b'x'; 1 << 20];
-        let (stdout, mut to_stdout) = tokio::io::duplex(1024);
-        let (stderr, mut to_stderr) = tokio::io::duplex(1024);
-        // Like a real connection, this task writes to the two output streams sequentially.
-        let sent = [b"MARK\n", output.as_slice()].concat();
-        tokio::spawn(async move {
-            to_stdout.write_all(&sent).await.unwrap();
-            to_stderr.write_all(b"MARK\n").await.unwrap();
-            to_stdout.write_all(b"end").await.unwrap();
-        });
-        let start = Start {
+    fn start(stdout: DuplexStream, stderr: DuplexStream) -> Start {
+        Start {
             process: Process {
                 stdin: Box::new(tokio::io::sink()),
                 stdout: Box::new(stdout),
@@ -213,7 +213,35 @@ mod tests {
             redactor: Redactor::default(),
             session: None,
             has_input: false,
-        };
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_shell_that_never_starts_the_command_times_out() {
+        let (stdout, _to_stdout) = tokio::io::duplex(1024);
+        let (stderr, _to_stderr) = tokio::io::duplex(1024);
+
+        let begun = tokio::time::timeout(Duration::from_hours(1), start(stdout, stderr).begin());
+
+        assert!(matches!(
+            begun.await,
+            Ok(Err(CommandError::TimedOut { .. }))
+        ));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn large_output_before_the_stderr_marker_does_not_block() {
+        let output = vec![b'x'; 1 << 20];
+        let (stdout, mut to_stdout) = tokio::io::duplex(1024);
+        let (stderr, mut to_stderr) = tokio::io::duplex(1024);
+        // Like a real connection, this task writes to the two output streams sequentially.
+        let sent = [b"MARK\n", output.as_slice()].concat();
+        tokio::spawn(async move {
+            to_stdout.write_all(&sent).await.unwrap();
+            to_stderr.write_all(b"MARK\n").await.unwrap();
+            to_stdout.write_all(b"end").await.unwrap();
+        });
+        let start = start(stdout, stderr);
 
         let begun = tokio::time::timeout(Duration::from_secs(60), start.begin()).await;
 
