@@ -385,6 +385,10 @@ async fn finish(series: &Series, words: &[&str], runs: &mut Vec<Trace>) -> Resul
     for _ in 0..TRIES {
         if let Some(last) = runs.last().filter(|ran| ran.status != 0) {
             let ran = series.repeat(last, words).await?;
+            if ran.status != 0 {
+                // A node that has just rebooted is still listed as down, and the refusal is immediate.
+                settle().await;
+            }
             runs.push(ran);
         }
     }
