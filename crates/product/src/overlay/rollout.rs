@@ -22,7 +22,7 @@ use super::judge::{PEERS, Results, Working};
 use super::probe::{self, Probes};
 use super::{LABEL_NETWORK, survey};
 use crate::check_id::CheckId;
-use crate::facts::Facts;
+use crate::facts::{Facts, NodeState};
 use crate::run::{ClusterDomain, Hosts, Job, Run, lock};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
@@ -202,6 +202,13 @@ pub(crate) async fn finish(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result
     }
     // A run without changes takes no lock, so the labels may be those of a run in progress.
     if lock::holder(hosts).is_none() {
+        // Just after a leader's restart, the state of every node is unknown, although it can be tested.
+        for (host, facts) in hosts.facts().filter(|(_, facts)| facts.is_running_node()) {
+            let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+            if node.is_some_and(|node| node.state == NodeState::Unknown) {
+                with_member(&cx.run, host, |member| member.is_ready = true);
+            }
+        }
         for host in left_by_earlier_runs(&cx.run) {
             if cx.run.may_change(host) {
                 confirm(cx, host, hosts, SHORT_TIMEOUT).await?;
