@@ -59,6 +59,15 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
     paused_updates(&found.lacking, problems);
 }
 
+/// Returns whether a service is down or in doubt, as opposed to one that only lacks some replicas.
+pub(super) fn has_failures(survey: &Survey) -> bool {
+    let mut found = survey.services.iter().flatten();
+    survey.services_down() > 0
+        || found.any(|found| {
+            found.unproven.is_some() || found.unfinished.iter().any(|node| node.down.is_some())
+        })
+}
+
 fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
     let services = services.iter().filter(|service| service.lacks_replicas());
     let mut services: Vec<_> = services.collect();
