@@ -109,14 +109,7 @@ impl Status {
         products::check_login(survey, &mut problems);
         let etcd = etcd::check(hosts, &mut problems);
         problems.extend(untested);
-        if services::has_failures(survey) {
-            // The advice to resume a roll must not push the services that it has broken off the screen.
-            problems.ahead_of(CheckId::UnfinishedRoll, |problems| {
-                services::check(survey, problems);
-            });
-        } else {
-            services::check(survey, &mut problems);
-        }
+        services::check(survey, &mut problems);
         other_run::check(hosts, &mut problems);
         let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);

@@ -49,12 +49,14 @@ impl<'r> Problems<'r> {
         self.all.rotate_right(1);
     }
 
-    /// Puts the problems that `find` adds ahead of the first known one with this id.
-    pub(super) fn ahead_of(&mut self, id: CheckId, find: impl FnOnce(&mut Self)) {
-        let known = self.all.len();
-        let first = self.all.iter().position(|one| one.id == id.as_str());
-        find(self);
-        if let Some(first) = first {
+    pub(super) fn count(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Moves the problems after the first `known` ones ahead of the earliest known one with this id.
+    pub(super) fn move_ahead_of(&mut self, id: CheckId, known: usize) {
+        let mut earlier = self.all.iter().take(known);
+        if let Some(first) = earlier.position(|one| one.id == id.as_str()) {
             self.all[first..].rotate_left(known - first);
         }
     }

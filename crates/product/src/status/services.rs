@@ -16,6 +16,15 @@ const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
     `docker service update --force NAME` replaces tasks that the swarm has given up on";
 
 pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
+    let known = problems.count();
+    find_problems(survey, problems);
+    // The advice to resume a roll must not push the services that it has broken off the screen.
+    if has_failures(survey) {
+        problems.move_ahead_of(CheckId::UnfinishedRoll, known);
+    }
+}
+
+fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
     missing_mounts(survey, problems);
     let found = match &survey.services {
         None => return,
@@ -60,7 +69,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
 }
 
 /// Returns whether a service is down or in doubt, as opposed to one that only lacks some replicas.
-pub(super) fn has_failures(survey: &Survey) -> bool {
+fn has_failures(survey: &Survey) -> bool {
     let mut found = survey.services.iter().flatten();
     survey.services_down() > 0
         || found.any(|found| {
