@@ -6,10 +6,10 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`look`] | asks each host for its updates |
+//! | `look` | asks each host for its updates |
 //! | `work` | decides what a host gets |
 //! | [`findings`] | refusals, and warnings about what the run leaves undone |
-//! | [`download`] | gives all hosts their packages before the first one goes down |
+//! | `download` | gives all hosts their packages before the first one goes down |
 //! | `install` | installs the packages and reboots one host, and checks the result |
 //! | [`results`] | what the run has done on each host |
 

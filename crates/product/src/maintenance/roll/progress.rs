@@ -1,4 +1,4 @@
-//! Tracks how far a `roll` has come, and stores that in the [labels](super::labels) of the nodes.
+//! Tracks how far a `roll` has come, and stores that in the labels of the nodes.
 //!
 //! A label that cannot be written never stops the run: the command may have stopped the only
 //! manager, or may be its repair. The label is then written with the next one, or at the end.
