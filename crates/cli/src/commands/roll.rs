@@ -9,7 +9,7 @@ use phase::event::NextCommand;
 use phase::fold::some;
 use phase::{Ending, HostId};
 use product::commands::roll::roll;
-use product::maintenance::roll::progress::Remaining;
+use product::maintenance::agenda::progress::Remaining;
 use product::maintenance::shutdown_words;
 use product::run::{Job, RollJob, Run};
 

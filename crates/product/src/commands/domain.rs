@@ -17,7 +17,7 @@ use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine::turn;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
-use crate::maintenance::{hooks, patch, roll};
+use crate::maintenance::{agenda, hooks, patch};
 use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
@@ -165,7 +165,7 @@ impl Domain for ClusterDomain {
         start: &Hosts,
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
-        roll::progress::prepare(start);
+        agenda::progress::prepare(start);
         switches::warn(cx, plan);
         msr::checks::warn_of_scheduling(cx, plan);
         let kubernetes = needs::check(cx, start, plan).await?;
@@ -187,7 +187,7 @@ impl Domain for ClusterDomain {
         };
         Box::pin(mounts::admit(cx, steps, hosts)).await?;
         let admission = safety::etcd::admit(cx, steps, hosts, workloads).await?;
-        let admission = roll::progress::admit(steps, hosts, admission);
+        let admission = agenda::progress::admit(steps, hosts, admission);
         Ok(overlay::rollout::accompany(steps, hosts, admission))
     }
 
@@ -201,7 +201,7 @@ impl Domain for ClusterDomain {
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         turn::report_pending(cx, hosts);
-        roll::progress::conclude(cx, hosts).await;
+        agenda::progress::conclude(cx, hosts).await;
         workloads::wait::conclusion::conclude(cx, hosts).await
     }
 

@@ -5,6 +5,7 @@
 //! Restarts, upgrades and `roll` use
 //! the sequence in [`rolling_upgrade`], with the [`hooks`] of each host.
 
+pub mod agenda;
 pub mod demote_nodes;
 mod demotion;
 pub mod hooks;

@@ -1,21 +1,15 @@
 //! The steps of `roll`: runs a command on hosts and reboots them, a few at a time.
 //!
 //! The command and the reboot are separate steps, so that the safety check runs again after a long
-//! command. The facts show no trace of either, so node labels record the progress.
+//! command. The facts show no trace of either, so the [agenda](super::agenda) records the progress.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `labels` | the format of those labels |
-//! | [`agenda`] | what is left to do on each host, and which hosts go first |
-//! | [`progress`] | writes the labels during a run |
 //! | `earlier_command` | waits for a command that has outlived its run |
-//! | `findings` | what `status` and plans say about them |
+//! | `findings` | what `status` and plans say about unfinished rolls |
 
-pub mod agenda;
 mod earlier_command;
 pub(crate) mod findings;
-mod labels;
-pub mod progress;
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,8 +26,8 @@ use rig::{Command, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use self::agenda::{Agenda, Interruption, Turn, Work};
-use self::progress::Milestone;
+use super::agenda::progress::{self, Milestone};
+use super::agenda::{Agenda, Interruption, Turn, Work};
 use crate::drain::{DrainScope, Node, is_drainable};
 use crate::engine::restart;
 use crate::facts::{EngineState, Health, SwarmState, UnitState};

@@ -2,7 +2,7 @@
 //! need it.
 //!
 //! The hosts show what is left to do, so a run needs no record of its progress. It shares only the
-//! mark of a failed host, and the order that follows from it, with [`super::roll`].
+//! mark of a failed host, and the order that follows from it, with `roll`: see [`super::agenda`].
 //!
 //! | module | contents |
 //! |---|---|
@@ -31,8 +31,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use self::work::Work;
-use super::roll::agenda::Need;
-use super::roll::progress::{self, Milestone};
+use super::agenda::Need;
+use super::agenda::progress::{self, Milestone};
 use super::roll::{self, Disturbance, Roll};
 use super::rolling_upgrade::{NodeStep, Upgrade};
 use crate::drain::DrainScope;

@@ -5,8 +5,8 @@ use configurer::Boot;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
-use super::labels;
 use crate::check_id::CheckId;
+use crate::maintenance::agenda::labels;
 use crate::run::failure::explain;
 use crate::run::{ClusterDomain, Hosts};
 

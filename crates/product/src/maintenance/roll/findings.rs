@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use config::Suggest;
 use phase::{Finding, HostId};
 
-use super::agenda::Agenda;
-use super::labels::{self, Origin, PendingNodes, Rolls, Stage};
 use crate::check_id::CheckId;
 use crate::facts::{LABEL_DRAINED, Node, NodeState};
+use crate::maintenance::agenda::Agenda;
+use crate::maintenance::agenda::labels::{self, Origin, PendingNodes, Rolls, Stage};
 use crate::maintenance::hooks::IDLE_COMMAND;
 use crate::run::{Hosts, Job, lock};
 use crate::swarm::unlisted_nodes::node_of;

@@ -21,7 +21,7 @@ use crate::workloads::has_unfinished_command;
 const PENDING_PREFIX: &str = "com.mirantis.launchpad.roll.";
 
 /// Label of a node on which a command has started, and was not seen to succeed.
-pub(super) const LABEL_FAILED: &str = "com.mirantis.launchpad.failed-command";
+pub(crate) const LABEL_FAILED: &str = "com.mirantis.launchpad.failed-command";
 
 /// Less than a week, so that a weekly job does not continue the roll of the week before.
 const LIFETIME: SignedDuration = SignedDuration::from_hours(5 * 24);
@@ -31,30 +31,30 @@ const DIGITS: usize = 8;
 
 /// The run that has written a label. All fields are empty if that is unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Origin {
-    pub(super) run_id: String,
+pub(crate) struct Origin {
+    pub(crate) run_id: String,
     /// `user@machine`.
-    pub(super) operator: String,
+    pub(crate) operator: String,
     /// In RFC 3339 format.
-    pub(super) started_at: String,
+    pub(crate) started_at: String,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) is_patch: bool,
+    pub(crate) is_patch: bool,
 }
 
 /// The progress of one roll on one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Pending {
+pub(crate) struct Pending {
     #[serde(flatten)]
-    pub(super) origin: Origin,
+    pub(crate) origin: Origin,
     /// Whether the node is finished only after a reboot.
-    pub(super) reboots: bool,
+    pub(crate) reboots: bool,
     #[serde(flatten)]
-    pub(super) stage: Stage,
+    pub(crate) stage: Stage,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "stage", rename_all = "kebab-case")]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// Other nodes may still lack their labels, and would pass for finished ones. A label that
     /// cannot be read means the same.
     #[default]
@@ -66,7 +66,7 @@ pub(super) enum Stage {
 }
 
 impl Origin {
-    pub(super) fn of(run: &Run) -> Self {
+    pub(crate) fn of(run: &Run) -> Self {
         Self {
             run_id: run.run_id.clone(),
             operator: run.roll().operator.clone(),
@@ -76,7 +76,7 @@ impl Origin {
     }
 
     /// Names the roll in a message.
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         if self.operator.is_empty() {
             return "an earlier `roll`".to_owned();
         }
@@ -98,7 +98,7 @@ impl Origin {
 ///
 /// The command is masked, so a roll can be resumed with a corrected secret. The flags are no part
 /// of the digest either, because adding `--sudo` or `--reboot` may be the fix.
-pub(super) fn own_key(hosts: &Hosts) -> Option<String> {
+pub(crate) fn own_key(hosts: &Hosts) -> Option<String> {
     let salt = hosts.cluster.swarm_id.as_ref().and_then(Known::get)?;
     let command = hosts.run.config.masked_command(hosts.run.roll_command()?);
     let digest = sha256(json!([salt, command]).to_string());
@@ -106,17 +106,17 @@ pub(super) fn own_key(hosts: &Hosts) -> Option<String> {
 }
 
 /// The pending nodes of one roll, by their ids.
-pub(super) type PendingNodes<'h> = BTreeMap<&'h str, Pending>;
+pub(crate) type PendingNodes<'h> = BTreeMap<&'h str, Pending>;
 
 /// The labels of all rolls, by their keys.
 #[derive(Default)]
-pub(super) struct Rolls<'h> {
-    pub(super) unfinished: BTreeMap<&'h str, PendingNodes<'h>>,
-    pub(super) expired: BTreeMap<&'h str, PendingNodes<'h>>,
+pub(crate) struct Rolls<'h> {
+    pub(crate) unfinished: BTreeMap<&'h str, PendingNodes<'h>>,
+    pub(crate) expired: BTreeMap<&'h str, PendingNodes<'h>>,
 }
 
 impl<'h> Rolls<'h> {
-    pub(super) fn of(hosts: &'h Hosts) -> Self {
+    pub(crate) fn of(hosts: &'h Hosts) -> Self {
         let nodes = hosts.cluster.nodes.iter();
         let labels = nodes.map(|(id, node)| (id.as_str(), &node.labels));
         Self::read(labels, now(&hosts.run))
@@ -142,7 +142,7 @@ impl<'h> Rolls<'h> {
 }
 
 /// Returns the run whose command has failed on a node, or whose result there is unknown.
-pub(super) fn failed_command(node: &Node) -> Option<Origin> {
+pub(crate) fn failed_command(node: &Node) -> Option<Origin> {
     if let Some(value) = node.labels.get(LABEL_FAILED) {
         return Some(serde_json::from_str(value).unwrap_or_default());
     }

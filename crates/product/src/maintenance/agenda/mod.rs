@@ -1,14 +1,22 @@
-//! Decides what is left to do on each host, and which hosts go first.
+//! Decides what `roll` and `patch` have left to do on each host, and which hosts go first.
 //!
 //! The run changes the labels that this depends on. The agenda is therefore made once for each
 //! plan, and the phases carry it.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `labels` | the format of those labels |
+//! | [`progress`] | writes the labels during a run |
+
+pub(crate) mod labels;
+pub mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use configurer::Boot;
 use phase::{Domain as _, FirstPlan, HostId};
 
-use super::labels::{self, Pending, Rolls, Stage};
+use self::labels::{Pending, Rolls, Stage};
 use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
@@ -25,17 +33,17 @@ pub struct Agenda(BTreeMap<HostId, Turn>);
 #[derive(Debug)]
 pub(crate) struct Turn {
     /// `None` if the host is not in the swarm, or if no manager lists the nodes.
-    pub(super) node: Option<String>,
-    pub(super) work: Work,
+    pub(crate) node: Option<String>,
+    pub(crate) work: Work,
     /// Set if an earlier run has stopped in the middle of this host's turn.
     pub(crate) interruption: Option<Interruption>,
     /// Whether an earlier run has drained the node, and only a successful turn returns it.
-    pub(super) is_drained: bool,
-    pub(super) is_first: bool,
+    pub(crate) is_drained: bool,
+    pub(crate) is_first: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Work {
+pub(crate) enum Work {
     All,
     /// The command has succeeded, and the reboot is missing.
     Reboot,
@@ -123,19 +131,19 @@ impl Agenda {
         })
     }
 
-    pub(super) fn turn(&self, id: HostId) -> Option<&Turn> {
+    pub(crate) fn turn(&self, id: HostId) -> Option<&Turn> {
         self.0.get(&id)
     }
 
-    pub(super) fn runs_command(&self, id: HostId) -> bool {
+    pub(crate) fn runs_command(&self, id: HostId) -> bool {
         self.turn(id).is_some_and(|turn| turn.work == Work::All)
     }
 
-    pub(super) fn turns(&self) -> impl Iterator<Item = (HostId, &Turn)> {
+    pub(crate) fn turns(&self) -> impl Iterator<Item = (HostId, &Turn)> {
         self.0.iter().map(|(id, turn)| (*id, turn))
     }
 
-    pub(super) fn nodes(&self) -> BTreeSet<&str> {
+    pub(crate) fn nodes(&self) -> BTreeSet<&str> {
         let turns = self.0.values();
         turns.filter_map(|turn| turn.node.as_deref()).collect()
     }

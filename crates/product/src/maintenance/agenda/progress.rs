@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use phase::{Admission, AnyStep, Context, Disruption, Failure, HostId, Target};
 use serde::Serialize;
 
-use super::agenda::Agenda;
+use super::Agenda;
 use super::labels::{self, LABEL_FAILED, Origin, Pending, Rolls, Stage};
 use crate::check_id::CheckId;
 use crate::run::retry::retry_within;
