@@ -48,7 +48,12 @@ pub trait Admission<D: Domain>: Send + Sync {
 
     /// Enforces the postconditions of the effects of the steps so far. An error fails `step`, but
     /// does not run its cleanup, because its own work is complete.
-    async fn after(&mut self, _cx: &Context<D>, _step: &AnyStep) -> Result<(), Failure> {
+    async fn after(
+        &mut self,
+        _cx: &Context<D>,
+        _step: &AnyStep,
+        _hosts: &Hosts<D>,
+    ) -> Result<(), Failure> {
         Ok(())
     }
 

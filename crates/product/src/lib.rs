@@ -34,6 +34,7 @@
 //! | `kubernetes` | MKE | the client for the Kubernetes API |
 //! | [`workloads`] | all | keeps services, pods and containers available while their hosts are down |
 //! | [`overlay`] | all | tests the network of a running swarm |
+//! | `baseline` | all | what has worked on a host before its maintenance must work afterwards |
 //! | [`drain`] | all | drains nodes, and returns them to service |
 //! | [`tunnel`] | MKE | the manager and the credentials for forwarded connections |
 //! | [`maintenance`] | all | rolling restarts and upgrades, and the removal of nodes |
@@ -43,6 +44,7 @@
 //! | [`offline_bundle`] | MKE | collects and validates offline bundles |
 //! | [`support_bundle`] | all | collects logs |
 //! | `safety` | all | the rules that every step is checked against |
+//! | `turn` | all | the guards around the steps of one host, in their order |
 //! | [`status`] | all | judges the health of a cluster |
 //! | [`adoption`] | all | derives the configuration of a running cluster from its hosts |
 //! | [`assumptions`] | MKE | the assumptions about the vendor's software, and their test on a cluster |
@@ -52,6 +54,7 @@ pub mod adoption;
 pub mod archive;
 pub mod assumptions;
 pub mod backup;
+mod baseline;
 pub mod catalogue;
 pub mod check_id;
 pub mod client_bundle;
@@ -81,4 +84,5 @@ pub mod support_bundle;
 pub mod swarm;
 pub mod tool;
 pub mod tunnel;
+mod turn;
 pub mod workloads;

@@ -67,7 +67,7 @@ impl<D: Domain> Walker<'_, D> {
                     self.run_verified(cx, phase, step, &predicted, hosts).await
                 };
                 let (result, cleaned) = match ran.await {
-                    Ok(()) => (admission.after(cx, step).await, None),
+                    Ok(()) => (admission.after(cx, step, hosts).await, None),
                     failed => (failed, Some(step)),
                 };
                 self.step_finished(cx, index, step, started, result.is_ok());

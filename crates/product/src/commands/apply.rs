@@ -7,6 +7,7 @@ use phase::{Manager, Repair};
 use crate::archive::stored_backup::Reason;
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
+use crate::baseline;
 use crate::commands::lists::{self, Checks, List, Observers};
 use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
@@ -35,7 +36,6 @@ use crate::msr::remove_msr_replicas::{self, RemoveMsrReplicas};
 use crate::msr::repair_msr::RepairMsr;
 use crate::msr::upgrade_msr::UpgradeMsr;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
-use crate::overlay;
 use crate::recovery::rejoin_managers::LeaveOldSwarm;
 use crate::run::connect::Connecting;
 use crate::run::{ClusterDomain, Hosts};
@@ -121,8 +121,8 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<ClusterDomain>> {
     let removes_first = nodes.any(|(id, node)| {
         has_open_record(node) && !is_listed(id) && prune::is_selected(&hosts.run, id, node)
     });
-    // A broken network stops the restarts of other hosts, but must not stop joins and removals.
-    let removes_first = removes_first || !overlay::rollout::broken_nodes(&hosts.run).is_empty();
+    // A broken host stops the restarts of the others, but must not stop joins and removals.
+    let removes_first = removes_first || !baseline::broken_nodes(&hosts.run).is_empty();
     let awaits_cure = hosts.cluster.nodes.values().any(has_open_record)
         && (!hosts.cluster.pending_hooks.is_empty()
             || hosts

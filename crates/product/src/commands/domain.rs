@@ -9,19 +9,20 @@ use phase::{
     Verdict,
 };
 
+use crate::baseline;
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::commands::switches;
 use crate::diagnosis;
 use crate::discovery::{emit_versions, gather, read_membership};
-use crate::engine::turn;
+use crate::engine;
 use crate::facts::{Facts, NodeState, Notes};
 use crate::host::file_checks;
 use crate::maintenance::{agenda, hooks, patch};
 use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
-use crate::overlay;
+use crate::overlay::survey;
 use crate::ports::check_ports;
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
@@ -29,8 +30,9 @@ use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, cluster, has_pendin
 use crate::safety::{self, needs, preconditions};
 use crate::swarm::unlisted_nodes::is_slow;
 use crate::swarm::{install_settings, prune};
+use crate::turn::{self, Turn};
 use crate::workloads;
-use crate::workloads::wait::{all_workers, downtime, mounts};
+use crate::workloads::wait::downtime;
 
 #[async_trait]
 impl Domain for ClusterDomain {
@@ -86,7 +88,8 @@ impl Domain for ClusterDomain {
     }
 
     async fn examine(cx: &Context<Self>, hosts: &Hosts) {
-        Box::pin(overlay::rollout::examine(cx, hosts)).await;
+        survey::note_nodes(hosts);
+        Box::pin(baseline::examine(cx, hosts)).await;
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
@@ -119,9 +122,9 @@ impl Domain for ClusterDomain {
             || has_pending_hooks(hosts, host)
     }
 
-    /// The change may be the cure for the workloads or the network that the other hosts would wait for.
+    /// The change may be the cure for the workloads or the fault that the other hosts would wait for.
     fn goes_first(hosts: &Hosts, host: HostId) -> bool {
-        downtime::goes_first(hosts, host) || overlay::rollout::is_broken(&hosts.run, host)
+        downtime::goes_first(hosts, host) || baseline::is_broken(&hosts.run, host)
     }
 
     fn way_back(hosts: &Hosts, down: &[HostId]) -> Option<String> {
@@ -178,31 +181,19 @@ impl Domain for ClusterDomain {
         steps: &[AnyStep],
         hosts: &Hosts,
     ) -> Result<Box<dyn phase::Admission<Self>>, Failure> {
-        Box::pin(overlay::rollout::admit(cx, steps, hosts)).await?;
-        let workloads = match steps {
-            [step] if all_workers::applies_to(step, hosts) => {
-                Box::pin(all_workers::admit(cx, step, hosts)).await?
-            }
-            _ => downtime::admit(cx, steps, hosts).await?,
-        };
-        Box::pin(mounts::admit(cx, steps, hosts)).await?;
-        let admission = safety::etcd::admit(cx, steps, hosts, workloads).await?;
-        let admission = agenda::progress::admit(steps, hosts, admission);
-        Ok(overlay::rollout::accompany(steps, hosts, admission))
+        Ok(Box::new(Box::pin(Turn::admit(cx, steps, hosts)).await?))
     }
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
-        Box::pin(overlay::rollout::finish(cx, hosts)).await?;
-        workloads::wait::conclusion::finish_all(cx, hosts).await?;
-        Box::pin(mounts::finish(cx, hosts)).await?;
+        Box::pin(survey::test_new_nodes(cx, hosts)).await;
+        Box::pin(turn::finish(cx, hosts)).await?;
         patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
-        turn::report_pending(cx, hosts);
-        agenda::progress::conclude(cx, hosts).await;
-        workloads::wait::conclusion::conclude(cx, hosts).await
+        engine::turn::report_pending(cx, hosts);
+        Box::pin(turn::conclude(cx, hosts)).await
     }
 
     fn runs_alone(step: &AnyStep, start: &Hosts) -> bool {

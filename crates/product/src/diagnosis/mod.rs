@@ -34,7 +34,7 @@ use crate::maintenance::{hooks, roll, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
 use crate::run::Hosts;
 use crate::swarm::{self, cluster_name, install_settings, majority, prune, roles, unlisted_nodes};
-use crate::{drain, engine, host, msr, overlay};
+use crate::{baseline, drain, engine, host, msr};
 
 /// The columns of the table.
 #[derive(Debug, Clone, Copy)]
@@ -143,7 +143,7 @@ checks! {
     Mke   installation::running_installers:       Warn       __     Yes         __       __       __       __;
     Mke   mke::checks::mke_version:               __         Yes    __          __       __       __       __;
     Mke   mke::checks::held_back:                 __         Yes    __          __       __       __       __;
-    Swarm overlay::rollout::findings:             __         Yes    Yes         __       __       __       __;
+    Swarm baseline::findings:                     __         Yes    Yes         __       __       __       __;
     Swarm drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
     Swarm roll::findings::for_status:             Yes        __     __          __       __       __       __;
     Swarm roll::findings::failed_commands:        __         Yes    Yes         __       __       __       __;

@@ -3,14 +3,14 @@
 use config::DrainPolicy;
 use phase::{Finding, HostId};
 
+use crate::baseline::broken_nodes;
 use crate::check_id::CheckId;
-use crate::drain::RETURN_HINT;
+use crate::drain::{RETURN_HINT, STAYS_DRAINED};
 use crate::engine::versions::outdated;
 use crate::facts::{Availability, Facts, LABEL_DRAINED, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::mke::api::login::Credentials;
 use crate::mke::worker_upgrade::WorkerUpgrade;
-use crate::overlay::rollout::{STAYS_DRAINED, broken_nodes};
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::swarm::node_changes::chosen_availability;
@@ -97,7 +97,7 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
         let (why, hint) = if node.state != NodeState::Ready {
             (format!(" while it is {}", node.state), RETURN_HINT)
         } else if broken.contains(id) {
-            (" until its network works".to_owned(), STAYS_DRAINED)
+            (" until its host is repaired".to_owned(), STAYS_DRAINED)
         } else if !hosts.cluster.is_selected(id) {
             let why = ", because `--only` excludes it; workloads have one node fewer to run on";
             let hint = "check the host; an `apply` or `roll` that selects it returns it to service";

@@ -19,6 +19,7 @@ use config::{DrainPolicy, Stack};
 use phase::{Cleanup, Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
+use crate::baseline;
 use crate::check_id::CheckId;
 use crate::drain::eviction::Eviction;
 use crate::kubernetes::objects::KubeNode;
@@ -30,8 +31,8 @@ pub(crate) use crate::swarm::node::Node;
 use crate::swarm::node_changes::{Change, takes_tasks};
 use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
+use crate::workloads::wait::canary;
 use crate::workloads::wait::moves::{self, Pace};
-use crate::workloads::wait::{canary, mounts};
 
 /// Prints the tasks that still run on a node.
 const TASKS: &str = include_str!("scripts/read_running_tasks.sh");
@@ -48,6 +49,9 @@ pub(crate) const RETURN: Cleanup = Cleanup::Restore("return the node to service"
 
 pub(crate) const RETURN_HINT: &str =
     "correct the cause; the next `apply` or `roll` returns the node to service once it is ready";
+
+pub(crate) const STAYS_DRAINED: &str =
+    "repair the host first; the next `apply`, `patch` or `roll` then returns it to service";
 
 /// The workloads that a drain moves off a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -186,14 +190,14 @@ impl Node {
     /// # Errors
     ///
     /// Fails if the managers reject the update or do not respond, or if the wait times out. The node
-    /// also stays drained if a reboot has lost a file system that workloads bind-mount.
+    /// also stays drained while its host fails a test of [`baseline`].
     pub(crate) async fn return_to_service(
         &self,
         cx: &Context<ClusterDomain>,
         host: HostId,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        mounts::confirm_node(cx, hosts, &self.id).await?;
+        baseline::confirm_node(cx, &self.id, hosts).await?;
         let returned = async {
             let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
             if let Some(kubernetes) = &kubernetes {

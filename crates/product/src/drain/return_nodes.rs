@@ -10,10 +10,10 @@ use phase::{Context, Disruption, Failure, Need, Phase, Plan, Scope, Step, StepKi
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::baseline;
 use crate::drain;
 use crate::facts::{LABEL_DRAINED, NodeState};
 use crate::msr;
-use crate::overlay;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node_changes::predict_return;
 use crate::swarm::unlisted_nodes::{both_names, host_of};
@@ -59,7 +59,7 @@ impl Phase<ClusterDomain> for ReturnNodes {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<ReturnToService> {
-        let broken = overlay::rollout::broken_nodes(&hosts.run);
+        let broken = baseline::broken_nodes(&hosts.run);
         // A node that is down is returned to service when its engine is upgraded or restarted.
         let marked = hosts.cluster.nodes.iter().filter(|(id, node)| {
             node.labels.contains_key(LABEL_DRAINED)

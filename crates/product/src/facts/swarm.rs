@@ -168,5 +168,8 @@ pub(crate) const LABEL_PENDING_HOOKS: &str = "com.mirantis.launchpad.pending-hoo
 /// Label of a node whose workloads have not been seen to return since its last downtime. It lists them.
 pub(crate) const LABEL_DOWNTIME: &str = "com.mirantis.launchpad.downtime";
 
+/// Label of a node with the mount points that have not been seen since its reboot, as a JSON array.
+pub(crate) const LABEL_MOUNTS: &str = "com.mirantis.launchpad.mounts";
+
 /// Label that lists the labels that launchpad has set from the configuration, as a JSON object.
 pub(crate) const LABEL_CONFIGURED: &str = "com.mirantis.launchpad.labels";

@@ -18,7 +18,6 @@ use crate::facts::LABEL_PENDING_HOOKS;
 use crate::host::run_hooks;
 use crate::run::{ClusterDomain, Hosts, Run, has_pending_hooks};
 use crate::swarm::node_changes::Change;
-use crate::workloads::wait::mounts;
 
 const PENDING: &str =
     "the hooks of `maintenance.after` have not completed, so the host may still be out of service";
@@ -122,10 +121,6 @@ pub(super) async fn run(
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     let ran = async {
-        // The hooks would send traffic to replicas without their data.
-        if side == Side::After {
-            Box::pin(mounts::confirm(cx, id, hosts)).await?;
-        }
         let ran = run_hooks::run(cx, id, &hosts[id].facts, side.commands(&cx.run, id));
         ran.await.map_err(|failure| Failure {
             message: format!("`hooks.maintenance.{}`: {}", side.key(), failure.message),

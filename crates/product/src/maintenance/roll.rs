@@ -28,6 +28,7 @@ use serde_json::{Value, json};
 
 use super::agenda::progress::{self, Milestone};
 use super::agenda::{Agenda, Interruption, Turn, Work};
+use crate::baseline;
 use crate::drain::{DrainScope, Node, is_drainable};
 use crate::engine::restart;
 use crate::facts::{EngineState, Health, SwarmState, UnitState};
@@ -36,11 +37,10 @@ use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
 use crate::mke::readiness;
 use crate::msr;
-use crate::overlay::rollout::confirm_earlier_turn;
 use crate::run::failure::{StdoutTail, explain_briefly, last_lines};
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
-use crate::workloads::wait::{conclusion, mounts, start_containers};
+use crate::workloads::wait::{conclusion, start_containers};
 
 /// The turns of the hosts that go first, or those of the others.
 pub struct Roll {
@@ -164,7 +164,6 @@ impl Upgrade for Roll {
         task: &Task,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        mounts::record(cx, id, hosts).await?;
         let milestone = progress::milestone(&cx.run, id);
         if milestone.is_none() {
             let ended = Box::pin(earlier_command::wait(cx, id, hosts)).await;
@@ -194,9 +193,9 @@ impl Upgrade for Roll {
         };
         let ready = wait_until_ready(cx, id, disturbance, hosts).await;
         ready.map_err(Failure::stopping_run)?;
-        mounts::confirm(cx, id, hosts).await?;
         if let Task::Finish { is_drained } = *task {
-            Box::pin(confirm_earlier_turn(cx, id, hosts)).await?;
+            // If the node was not drained, this step has no effect that a guard could see.
+            baseline::confirm(cx, id, hosts).await?;
             Box::pin(finish(cx, id, is_drained, hosts)).await?;
         }
         Ok(())

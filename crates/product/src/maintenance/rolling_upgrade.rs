@@ -15,6 +15,7 @@ use phase::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
+use crate::baseline::is_broken;
 use crate::discovery::emit_fact;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
@@ -24,7 +25,6 @@ use crate::kubernetes::Kubernetes;
 use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
-use crate::overlay::rollout::is_broken;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Job, Run};
 use crate::swarm::node_changes::chosen_availability;
 use crate::workloads::wait::start_containers;

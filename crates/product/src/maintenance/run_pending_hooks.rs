@@ -7,6 +7,7 @@ use phase::plan::Edit;
 use phase::{Context, Disruption, Effect, Failure, HostId, Phase, Plan, Scope, Step};
 use serde_json::Value;
 
+use crate::baseline;
 use crate::facts::NodeState;
 use crate::host::run_hooks;
 use crate::maintenance::hooks::{self, Hooks, Side};
@@ -14,7 +15,6 @@ use crate::maintenance::restart_mcr::RestartMcr;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade};
 use crate::maintenance::upgrade_mcr::UpgradeMcr;
 use crate::maintenance::upgrade_mke_on_workers::UpgradeMkeOnWorkers;
-use crate::overlay;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::workloads::wait::conclusion;
 
@@ -27,7 +27,7 @@ fn is_due(hosts: &Hosts, id: HostId) -> bool {
     let facts = hosts.facts_of(id).filter(|facts| facts.is_running_node());
     let node = facts.and_then(|facts| hosts.cluster.nodes.get(facts.node_id()?));
     node.is_some_and(|node| node.state != NodeState::Down)
-        && !overlay::rollout::is_broken(&hosts.run, id)
+        && !baseline::is_broken(&hosts.run, id)
         && !changes(&UpgradeMcr, Stack::Mcr, hosts, id)
         && !changes(&RestartMcr, Stack::Swarm, hosts, id)
         && !changes(&UpgradeMkeOnWorkers, Stack::Mke, hosts, id)

@@ -11,7 +11,7 @@ use crate::run::{Hosts, Run};
 use crate::workloads::text::list;
 
 /// Returns the UDP port of overlay networks. Only managers report it.
-pub(super) fn data_path_port(hosts: &Hosts) -> u16 {
+pub(crate) fn data_path_port(hosts: &Hosts) -> u16 {
     let mut all = hosts.facts();
     all.find_map(|(_, facts)| facts.swarm.data_path_port)
         .unwrap_or(DATA_PATH_PORT)
@@ -19,7 +19,7 @@ pub(super) fn data_path_port(hosts: &Hosts) -> u16 {
 
 impl Fault {
     /// Returns the fault as a warning. The message of a single node does not name it.
-    pub(super) fn finding(&self, run: &Run, port: u16) -> Finding {
+    pub(crate) fn finding(&self, run: &Run, port: u16) -> Finding {
         let firewall = || {
             format!(
                 "a firewall is the likely cause: allow {port}/udp, 7946/tcp and 7946/udp between \

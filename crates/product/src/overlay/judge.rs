@@ -7,32 +7,32 @@ use phase::{Failure, HostId};
 use serde::{Deserialize, Serialize};
 
 /// The number of nodes that each node tests, so that the cost is linear.
-pub(super) const PEERS: usize = 3;
+pub(crate) const PEERS: usize = 3;
 
 /// The host that sends packets, and the one that answers them.
-pub(super) type Link = (HostId, HostId);
+pub(crate) type Link = (HostId, HostId);
 
 #[derive(Debug, Default)]
-pub(super) struct Results {
-    pub(super) ingress: BTreeMap<HostId, Ingress>,
-    pub(super) links: BTreeMap<Link, Reach>,
+pub(crate) struct Results {
+    pub(crate) ingress: BTreeMap<HostId, Ingress>,
+    pub(crate) links: BTreeMap<Link, Reach>,
     /// The hosts on which the script has failed.
-    pub(super) unknown: BTreeMap<HostId, Failure>,
+    pub(crate) unknown: BTreeMap<HostId, Failure>,
 }
 
 /// What the swarm needs of its nodes, apart from the traffic between them.
 #[derive(Debug, Default)]
-pub(super) struct Needs {
+pub(crate) struct Needs {
     /// A swarm need not have an ingress network.
-    pub(super) ingress: bool,
+    pub(crate) ingress: bool,
     /// The load balancer is empty unless a service in the mesh has a running task.
-    pub(super) balancer: bool,
+    pub(crate) balancer: bool,
     /// The nodes whose network is known to have worked before their maintenance.
-    pub(super) recorded: BTreeSet<HostId>,
+    pub(crate) recorded: BTreeSet<HostId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(crate) enum Fault {
     NoIngress(HostId),
     Isolated(HostId),
     /// Nothing shows which end of these links is at fault.
@@ -45,15 +45,15 @@ pub(super) enum Fault {
 /// What works on a node, in addition to its address in the ingress network. This is stored data.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Working {
+pub(crate) struct Working {
     /// Whether it reaches any other node.
-    pub(super) peers: bool,
-    pub(super) large_packets: bool,
-    pub(super) balancer: bool,
+    pub(crate) peers: bool,
+    pub(crate) large_packets: bool,
+    pub(crate) balancer: bool,
 }
 
 impl Fault {
-    pub(super) fn hosts(&self) -> BTreeSet<HostId> {
+    pub(crate) fn hosts(&self) -> BTreeSet<HostId> {
         match self {
             Self::NoIngress(host)
             | Self::Isolated(host)
@@ -63,26 +63,26 @@ impl Fault {
         }
     }
 
-    pub(super) fn concerns_balancer(&self) -> bool {
+    pub(crate) fn concerns_balancer(&self) -> bool {
         matches!(self, Self::NoBalancer(_) | Self::NoForwarding(_))
     }
 }
 
 impl Results {
-    pub(super) fn attachment(&self, host: HostId) -> Option<Attachment> {
+    pub(crate) fn attachment(&self, host: HostId) -> Option<Attachment> {
         match self.ingress.get(&host)? {
             Ingress::Attached(attachment) => Some(*attachment),
             Ingress::Missing | Ingress::Hidden | Ingress::Lacks(_) => None,
         }
     }
 
-    pub(super) fn attached(&self) -> impl Iterator<Item = (HostId, Attachment)> {
+    pub(crate) fn attached(&self) -> impl Iterator<Item = (HostId, Attachment)> {
         let hosts = self.ingress.keys();
         hosts.filter_map(|host| Some((*host, self.attachment(*host)?)))
     }
 
     /// Returns the links from each attached node to those that follow it.
-    pub(super) fn ring(&self) -> BTreeSet<Link> {
+    pub(crate) fn ring(&self) -> BTreeSet<Link> {
         let hosts: Vec<HostId> = self.attached().map(|(host, _)| host).collect();
         let mut links = BTreeSet::new();
         for (index, host) in hosts.iter().enumerate() {
@@ -93,7 +93,7 @@ impl Results {
     }
 
     /// Judges a test of the [ring](Self::ring).
-    pub(super) fn faults(&self, needs: &Needs) -> Vec<Fault> {
+    pub(crate) fn faults(&self, needs: &Needs) -> Vec<Fault> {
         let mut faults = Vec::new();
         for (host, ingress) in &self.ingress {
             let is_recorded = needs.recorded.contains(host);
@@ -142,7 +142,7 @@ impl Results {
     }
 
     /// Returns what works, given only the links from `host`. `None` if it is not attached.
-    pub(super) fn working(&self, host: HostId) -> Option<Working> {
+    pub(crate) fn working(&self, host: HostId) -> Option<Working> {
         let own = self.attachment(host)?;
         let has = |reach| self.links.values().any(|one| *one == reach);
         Some(Working {
@@ -154,7 +154,7 @@ impl Results {
     }
 
     /// Returns the first thing that has worked `before` and now fails, given only the links from `host`.
-    pub(super) fn regression(&self, host: HostId, before: Working) -> Option<Fault> {
+    pub(crate) fn regression(&self, host: HostId, before: Working) -> Option<Fault> {
         let own = match self.ingress.get(&host)? {
             Ingress::Attached(own) => *own,
             Ingress::Missing | Ingress::Hidden => return Some(Fault::NoIngress(host)),

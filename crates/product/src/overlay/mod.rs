@@ -9,14 +9,12 @@
 //! | `findings` | the message and the hint for each fault |
 //! | `probe` | runs the script on hosts |
 //! | [`survey`] | tests many nodes, for `status`, `check ports` and new nodes |
-//! | `rollout` | what has worked before the maintenance of a host must work afterwards |
 
-mod findings;
-mod judge;
-mod probe;
-pub(crate) mod rollout;
+pub(crate) mod findings;
+pub(crate) mod judge;
+pub(crate) mod probe;
 pub mod survey;
 
 /// Label of a node whose network has not been seen to work since its maintenance began. It says what
 /// has worked before.
-const LABEL_NETWORK: &str = "com.mirantis.launchpad.network";
+pub(crate) const LABEL_NETWORK: &str = "com.mirantis.launchpad.network";

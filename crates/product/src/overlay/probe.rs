@@ -15,23 +15,23 @@ use crate::run::{Hosts, Run};
 const FAILED: &str = "cannot test the overlay network";
 
 /// The command that describes each of some hosts.
-pub(super) type Probes = BTreeMap<HostId, Command>;
+pub(crate) type Probes = BTreeMap<HostId, Command>;
 
 /// Returns `None` for a host that cannot be tested.
-pub(super) fn command(facts: &Facts) -> Option<Command> {
+pub(crate) fn command(facts: &Facts) -> Option<Command> {
     let command = facts.platform().ok()?.test_overlay()?;
     facts.has_root().then_some(command)
 }
 
 /// Returns whether a host runs a node that the managers list as ready.
-pub(super) fn is_ready(hosts: &Hosts, facts: &Facts) -> bool {
+pub(crate) fn is_ready(hosts: &Hosts, facts: &Facts) -> bool {
     let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
     facts.is_running_node() && node.is_some_and(|node| node.state == NodeState::Ready)
 }
 
 impl Results {
     /// Replaces what is known about the place of `hosts` in the ingress network.
-    pub(super) async fn describe(&mut self, run: &Run, probes: &Probes, hosts: BTreeSet<HostId>) {
+    pub(crate) async fn describe(&mut self, run: &Run, probes: &Probes, hosts: BTreeSet<HostId>) {
         let describe = |host| async move {
             let parse = |text: String| Ingress::parse(&text).ok_or_else(unexpected);
             let answer = ask(run, host, probes[&host].clone()).await;
@@ -48,7 +48,7 @@ impl Results {
     }
 
     /// Tests those of `links` that have not passed yet, and forgets all others.
-    pub(super) async fn dial(&mut self, run: &Run, probes: &Probes, links: BTreeSet<Link>) {
+    pub(crate) async fn dial(&mut self, run: &Run, probes: &Probes, links: BTreeSet<Link>) {
         self.links.retain(|link, _| links.contains(link));
         let mut due = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         for (from, to) in links {

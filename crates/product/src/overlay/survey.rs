@@ -1,6 +1,7 @@
 //! Tests many nodes at once, and repeats a failed test before it is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use configurer::overlay::Ingress;
@@ -17,7 +18,7 @@ use super::probe::{self, Probes};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::failure::with_stderr;
-use crate::run::{ClusterDomain, Hosts, Run, lock};
+use crate::run::{ClusterDomain, Hosts, Job, Run, lock};
 use crate::workloads::shortages::{self, NetworkUse};
 
 /// How long a fault must last. The mesh returns several seconds after a node is ready.
@@ -100,9 +101,33 @@ pub(crate) async fn health(hosts: &Hosts, used: Option<&NetworkUse>) -> Vec<Find
     found
 }
 
+/// The ids of the nodes from before the first plan of an `apply`.
+#[derive(Default)]
+struct OldNodes(OnceLock<BTreeSet<String>>);
+
+/// Notes the nodes that [`test_new_nodes`] leaves out.
+pub(crate) fn note_nodes(hosts: &Hosts) {
+    if matches!(hosts.run.inputs.job, Job::Apply(_)) {
+        let nodes = || hosts.cluster.nodes.keys().cloned().collect();
+        hosts.run.cache::<OldNodes>().0.get_or_init(nodes);
+    }
+}
+
 /// Warns of the faults of nodes that have joined in this run. Only the facts of their own hosts are
 /// current, since the managers may have listed the nodes before the joins.
-pub(super) async fn new_nodes(cx: &Context<ClusterDomain>, hosts: &Hosts, new: &BTreeSet<HostId>) {
+pub(crate) async fn test_new_nodes(cx: &Context<ClusterDomain>, hosts: &Hosts) {
+    let old = cx.run.cache::<OldNodes>();
+    let Some(old) = old.0.get() else {
+        return;
+    };
+    let is_new = |id: &HostId| {
+        let facts = &hosts[*id].facts;
+        facts.is_running_node() && facts.node_id().is_some_and(|node| !old.contains(node))
+    };
+    let new: &BTreeSet<HostId> = &hosts.ids().filter(is_new).collect();
+    if new.is_empty() {
+        return;
+    }
     // A join must not cost the existing workers a query.
     let is_peer = |id: &HostId| !new.contains(id) && cx.run.is_manager(*id);
     let old = ready(hosts).into_iter().filter(|(id, _)| is_peer(id));

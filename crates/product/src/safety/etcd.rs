@@ -11,8 +11,8 @@ use async_trait::async_trait;
 use config::Suggest;
 use futures_util::future::join_all;
 use phase::{
-    Admission, AnyStep, Context, Disruption, Effect, Failure, Finding, HostId, Observe, PlanReport,
-    Polled, Polling, Target,
+    AnyStep, Context, Disruption, Effect, Failure, Finding, HostId, Observe, PlanReport, Polled,
+    Polling, Target,
 };
 
 use super::may_run_manager;
@@ -220,43 +220,6 @@ async fn read(cx: &Context<ClusterDomain>, id: HostId) -> Reading {
     reading
 }
 
-/// Adds the rule to the admission of a sequence of steps.
-pub(crate) async fn admit(
-    cx: &Context<ClusterDomain>,
-    steps: &[AnyStep],
-    hosts: &Hosts,
-    inner: Box<dyn Admission<ClusterDomain>>,
-) -> Result<Box<dyn Admission<ClusterDomain>>, Failure> {
-    let is_skipped = cx.run.skips(CheckId::Etcd);
-    let subjects = Vec::from_iter(
-        steps
-            .iter()
-            .filter_map(|step| Subject::of_step(hosts, step)),
-    );
-    let ends_with_pending_hooks = steps.last().is_some_and(|last| {
-        last.has(Effect::RunsHooks)
-            && hosts.cluster.pending_hooks.contains(&last.host)
-            && cx.run.is_manager(last.host)
-    });
-    if is_skipped || !applies(hosts) || subjects.is_empty() && !ends_with_pending_hooks {
-        return Ok(inner);
-    }
-    let mut guard = Guard {
-        inner,
-        hosts: hosts.clone(),
-        steps_left: subjects.len(),
-        awaited: BTreeSet::new(),
-        steps_before_pending_hooks: ends_with_pending_hooks.then(|| steps.len() - 1),
-    };
-    if let Some(&first) = subjects.first()
-        && Subject::of_step(hosts, &steps[0]).is_none()
-    {
-        // Refuse before hooks take the host out of service.
-        guard.require(cx, steps[0].host, first).await?;
-    }
-    Ok(Box::new(guard))
-}
-
 /// What it means if no member answers.
 #[derive(Clone, Copy)]
 enum Silence {
@@ -266,8 +229,8 @@ enum Silence {
     IsAbsence,
 }
 
-struct Guard {
-    inner: Box<dyn Admission<ClusterDomain>>,
+/// Applies the rule during one turn.
+pub(crate) struct Guard {
     hosts: Hosts,
     /// The number of remaining steps with a subject. A command may stop the engine before a reboot.
     steps_left: usize,
@@ -421,17 +384,45 @@ impl Guard {
     }
 }
 
-#[async_trait]
-impl Admission<ClusterDomain> for Guard {
-    fn successor(&self) -> Option<HostId> {
-        self.inner.successor()
+impl Guard {
+    /// Returns `None` if the rule does not apply to `steps`.
+    pub(crate) async fn admit(
+        cx: &Context<ClusterDomain>,
+        steps: &[AnyStep],
+        hosts: &Hosts,
+    ) -> Result<Option<Self>, Failure> {
+        let is_skipped = cx.run.skips(CheckId::Etcd);
+        let subjects = steps
+            .iter()
+            .filter_map(|step| Subject::of_step(hosts, step));
+        let subjects: Vec<_> = subjects.collect();
+        let ends_with_pending_hooks = steps.last().is_some_and(|last| {
+            last.has(Effect::RunsHooks)
+                && hosts.cluster.pending_hooks.contains(&last.host)
+                && cx.run.is_manager(last.host)
+        });
+        if is_skipped || !applies(hosts) || subjects.is_empty() && !ends_with_pending_hooks {
+            return Ok(None);
+        }
+        let mut guard = Self {
+            hosts: hosts.clone(),
+            steps_left: subjects.len(),
+            awaited: BTreeSet::new(),
+            steps_before_pending_hooks: ends_with_pending_hooks.then(|| steps.len() - 1),
+        };
+        if let Some(&first) = subjects.first()
+            && Subject::of_step(hosts, &steps[0]).is_none()
+        {
+            // Refuse before hooks take the host out of service.
+            guard.require(cx, steps[0].host, first).await?;
+        }
+        Ok(Some(guard))
     }
 
-    async fn before(
+    pub(crate) async fn before(
         &mut self,
         cx: &Context<ClusterDomain>,
         step: &AnyStep,
-        hosts: &Hosts,
     ) -> Result<(), Failure> {
         if let Some(subject) = Subject::of_step(&self.hosts, step) {
             self.steps_left -= 1;
@@ -452,14 +443,18 @@ impl Admission<ClusterDomain> for Guard {
         self.steps_before_pending_hooks = self
             .steps_before_pending_hooks
             .and_then(|left| left.checked_sub(1));
-        self.inner.before(cx, step, hosts).await
+        Ok(())
     }
 
-    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
+    pub(crate) async fn after(
+        &mut self,
+        cx: &Context<ClusterDomain>,
+        step: &AnyStep,
+    ) -> Result<(), Failure> {
         if self.steps_left == 0 && !self.awaited.is_empty() {
             self.wait_for_members(cx, step).await?;
             self.awaited.clear();
         }
-        self.inner.after(cx, step).await
+        Ok(())
     }
 }

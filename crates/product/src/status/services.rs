@@ -6,11 +6,11 @@ use config::Suggest;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
+use crate::facts::LABEL_MOUNTS;
 use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::host_of;
 use crate::workloads::shortages::{Lacking, Unfinished};
 use crate::workloads::text::list;
-use crate::workloads::wait::mounts::LABEL_MOUNTS;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
     `docker service update --force NAME` replaces tasks that the swarm has given up on";

@@ -43,7 +43,7 @@ pub(crate) mod forecast;
 mod ids;
 pub(crate) mod inspect_tasks;
 mod model;
-mod read;
+pub(crate) mod read;
 mod service_spec;
 pub(crate) mod shortages;
 pub(crate) mod text;

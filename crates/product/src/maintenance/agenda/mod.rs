@@ -17,11 +17,11 @@ use configurer::Boot;
 use phase::{Domain as _, FirstPlan, HostId};
 
 use self::labels::{Pending, Rolls, Stage};
+use crate::baseline;
 use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::maintenance::patch;
-use crate::overlay;
 use crate::run::{ClusterDomain, Hosts, Job};
 use crate::swarm::unlisted_nodes::node_of;
 use crate::workloads::has_open_record;
@@ -79,8 +79,7 @@ impl Agenda {
                 continue;
             };
             let interruption = listed.and_then(|(_, node)| interruption(node, pending));
-            let is_unfinished =
-                interruption.is_some() || overlay::rollout::is_broken(&hosts.run, id);
+            let is_unfinished = interruption.is_some() || baseline::is_broken(&hosts.run, id);
             // `return-nodes` skips a node that is down, and this turn may be its repair.
             let stays = |node: &Node| is_unfinished || node.state != NodeState::Ready;
             let need = match hosts.run.inputs.job {

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use async_trait::async_trait;
-use phase::{Admission, AnyStep, Context, Disruption, Failure, HostId, Target};
+use phase::{AnyStep, Context, Disruption, Failure, HostId, Target};
 use serde::Serialize;
 
 use super::Agenda;
@@ -199,49 +198,39 @@ pub(crate) async fn reach(
     try_to_write(cx, id, hosts.cluster.leader).await;
 }
 
-/// Adds the labels to the admission of a sequence of steps.
-pub(crate) fn admit(
-    steps: &[AnyStep],
-    hosts: &Hosts,
-    inner: Box<dyn Admission<ClusterDomain>>,
-) -> Box<dyn Admission<ClusterDomain>> {
-    let is_turn = match hosts.run.inputs.job {
-        Job::Roll(_) => true,
-        // A download must not finish its host, which would remove the mark of a failure.
-        Job::Patch(_) => steps.iter().any(|step| step.disruption > Disruption::Live),
-        _ => false,
-    };
-    if !is_turn {
-        return inner;
-    }
-    Box::new(Recorder {
-        inner,
-        leader: hosts.cluster.leader,
-        steps_left: steps.len(),
-    })
-}
-
-struct Recorder {
-    inner: Box<dyn Admission<ClusterDomain>>,
+/// Writes the labels during one turn.
+pub(crate) struct Recorder {
     leader: Option<HostId>,
     steps_left: usize,
 }
 
-#[async_trait]
-impl Admission<ClusterDomain> for Recorder {
-    async fn before(
+impl Recorder {
+    /// Returns `None` unless `steps` are a turn of `roll` or `patch`.
+    pub(crate) fn of(steps: &[AnyStep], hosts: &Hosts) -> Option<Self> {
+        let is_turn = match hosts.run.inputs.job {
+            Job::Roll(_) => true,
+            // A download must not finish its host, which would remove the mark of a failure.
+            Job::Patch(_) => steps.iter().any(|step| step.disruption > Disruption::Live),
+            _ => false,
+        };
+        is_turn.then_some(Self {
+            leader: hosts.cluster.leader,
+            steps_left: steps.len(),
+        })
+    }
+
+    pub(crate) async fn before(
         &mut self,
         cx: &Context<ClusterDomain>,
         step: &AnyStep,
         hosts: &Hosts,
-    ) -> Result<(), Failure> {
+    ) {
         self.leader = hosts.cluster.leader;
         with_state(&cx.run, |state| state.has_begun = true);
         try_to_write(cx, step.host, self.leader).await;
-        self.inner.before(cx, step, hosts).await
     }
 
-    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
+    pub(crate) async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) {
         self.steps_left -= 1;
         // The host is back in service. Its workloads have a record of their own, for which the next
         // run waits.
@@ -249,11 +238,6 @@ impl Admission<ClusterDomain> for Recorder {
             with_state(&cx.run, |state| state.finish(step.host));
             try_to_write(cx, step.host, self.leader).await;
         }
-        self.inner.after(cx, step).await
-    }
-
-    fn successor(&self) -> Option<HostId> {
-        self.inner.successor()
     }
 }
 

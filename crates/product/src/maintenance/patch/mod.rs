@@ -39,7 +39,6 @@ use crate::drain::DrainScope;
 use crate::facts::Node;
 use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::workloads::has_open_record;
-use crate::workloads::wait::mounts;
 
 /// Takes the hosts in the order of a `roll`.
 pub struct Patch(pub Roll);
@@ -116,7 +115,6 @@ impl Upgrade for Patch {
         task: &Task,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        mounts::record(cx, id, hosts).await?;
         // The mark stays until the host is back in service.
         if progress::milestone(&cx.run, id).is_none() {
             progress::reach(cx, id, Milestone::CommandStarted, hosts).await;
@@ -146,7 +144,7 @@ impl Upgrade for Patch {
             if matches!(task, Task::Reboot) {
                 install::check_reboot(cx, id, &hosts[id].facts).await?;
             }
-            mounts::confirm(cx, id, hosts).await
+            Ok(())
         };
         Box::pin(ready).await.map_err(Failure::stopping_run)
     }

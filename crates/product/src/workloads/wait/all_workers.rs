@@ -90,7 +90,12 @@ impl Admission<ClusterDomain> for AllWorkers {
         Ok(())
     }
 
-    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
+    async fn after(
+        &mut self,
+        cx: &Context<ClusterDomain>,
+        step: &AnyStep,
+        _: &Hosts,
+    ) -> Result<(), Failure> {
         // This marks the nodes as back.
         self.downtimes.clear();
         let state = &*cx.run.cache::<State>();

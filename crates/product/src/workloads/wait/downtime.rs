@@ -136,7 +136,12 @@ impl Admission<ClusterDomain> for Downtime {
         Ok(())
     }
 
-    async fn after(&mut self, cx: &Context<ClusterDomain>, step: &AnyStep) -> Result<(), Failure> {
+    async fn after(
+        &mut self,
+        cx: &Context<ClusterDomain>,
+        step: &AnyStep,
+        _: &Hosts,
+    ) -> Result<(), Failure> {
         if step.has(Effect::RunsHooks) {
             self.stage = self.stage.max(Stage::Outdated);
         }

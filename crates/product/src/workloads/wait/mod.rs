@@ -4,7 +4,6 @@
 //! |---|---|
 //! | `start_containers` | starts the containers that the engine could not |
 //! | `state` | what the hosts of a run share; loads and saves the records |
-//! | `mounts` | the file systems that must return after a reboot |
 //! | `forced` | the services that lack replicas after a swarm has been forced |
 //! | `poller` | reads the workloads of some entries |
 //! | `recovery` | waits for entries to close, and applies the drain policy |
@@ -24,7 +23,6 @@ pub(crate) mod canary;
 pub(crate) mod conclusion;
 pub(crate) mod downtime;
 pub(crate) mod forced;
-pub(crate) mod mounts;
 pub(crate) mod moves;
 pub(crate) mod poller;
 mod recovery;
