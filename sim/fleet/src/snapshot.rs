@@ -21,6 +21,7 @@ const LEFT_OUT: &[&str] = &[
     "/sys",
     "/dev",
     "/var/lib/docker/",
+    "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots/",
     "/C:/ProgramData/docker/buildkit",
     "/C:/ProgramData/docker/containers",
     "/C:/ProgramData/docker/image",

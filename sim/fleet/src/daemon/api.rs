@@ -1,5 +1,7 @@
 //! The Docker Engine HTTP API, for clients other than the Docker CLI.
 
+pub(super) mod service;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -283,10 +285,13 @@ fn in_swarm(
                 names.is_empty() || names.iter().any(|name| one.spec.name.starts_with(name))
             });
             services
-                .map(|service| show::swarm::service(world, host, service))
+                .map(|service| show::swarm::stored_service(world, host, service))
                 .collect()
         }
-        ["services", id] => show::swarm::service(world, host, swarm.find_service(id)?),
+        ["services", id] if query.get("insertDefaults").is_some_and(|it| is_true(it)) => {
+            show::swarm::service(world, host, swarm.find_service(id)?)
+        }
+        ["services", id] => show::swarm::stored_service(world, host, swarm.find_service(id)?),
         ["tasks"] => {
             let services = filter(query, "service");
             let mut ids = Vec::new();
@@ -365,6 +370,15 @@ pub(crate) fn init(
     }
 }
 
+/// Returns the version of the node or service that an update is based on.
+fn version_in(query: &BTreeMap<String, String>, kind: &str) -> Result<u64, EngineError> {
+    let version = query.get("version").map(String::as_str).unwrap_or_default();
+    version.parse().map_err(|_error| {
+        let why = format!("strconv.ParseUint: parsing \"{version}\": invalid syntax");
+        EngineError::new(400, format!("invalid {kind} version '{version}': {why}"))
+    })
+}
+
 pub(crate) fn node_to_update(path: &str) -> Option<&str> {
     path.strip_prefix("/nodes/")?.strip_suffix("/update")
 }
@@ -380,11 +394,7 @@ pub(crate) fn update_node(
 ) -> Result<(), EngineError> {
     let spec: Json = serde_json::from_slice(body)
         .map_err(|error| EngineError::new(400, format!("invalid JSON: {error}")))?;
-    let version = query.get("version").map(String::as_str).unwrap_or_default();
-    let version = version.parse().map_err(|_error| {
-        let why = format!("strconv.ParseUint: parsing \"{version}\": invalid syntax");
-        EngineError::new(400, format!("invalid node version '{version}': {why}"))
-    })?;
+    let version = version_in(query, "node")?;
     let is_manager = match text(&spec, "Role").as_str() {
         "manager" => true,
         "worker" => false,

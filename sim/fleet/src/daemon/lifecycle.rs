@@ -9,7 +9,7 @@ use super::container::{change, find};
 use super::disk::{cannot, disk};
 use super::mke::{actors, serve};
 use super::swarm::service;
-use super::{health, process, volume};
+use super::{health, process, runtime, shutdown, volume};
 use crate::daemon::mke::{etcd, kubelet};
 use crate::engine::container::{Container, MountKind, Restart, Spec, State, Status, Stream};
 use crate::engine::image::{Behaviour, Reference};
@@ -49,7 +49,13 @@ pub fn create(
         health,
         ..spec
     };
-    let id = names::hex(&mut world.rng, 32);
+    let id = match name {
+        // Such a container only tests the runtime, which must not shift the random choices of a seed.
+        Some(name) if local.image.is_empty() => {
+            names::sha256(format!("{name} {} {now:?}", host.0).as_bytes())
+        }
+        _ => names::hex(&mut world.rng, 32),
+    };
     let name = match name {
         Some(name) => check_name(world, host, name)?,
         None => free_name(world, host),
@@ -156,7 +162,9 @@ pub fn start(
     let planned =
         attach(world, host, container, now).and_then(|()| free_ports(world, host, &id, now));
     process::renew_names(world, host, &id, now);
-    let planned = planned.and_then(|()| process::plan(world, host, &id, now));
+    let planned = planned
+        .and_then(|()| runtime::check(world, host, &id))
+        .and_then(|()| process::plan(world, host, &id, now));
     let program = planned.inspect_err(|refusal| {
         change(world, host, &id, |container| {
             container.state.exit_code = refusal_status(&refusal.message);
@@ -171,6 +179,7 @@ pub fn start(
         state.status = Status::Running;
         state.started = Some(now);
         state.was_stopped = false;
+        state.exits_at = None;
         state.exit_code = 0;
         state.error.clear();
         state.run += 1;
@@ -339,9 +348,12 @@ pub(crate) fn ended(
         world.engines.queue.put(now + Duration::from_secs(1), event);
         return;
     }
-    if !container.state.was_stopped {
+    if container.state.was_stopped {
+        service::note_interruption(world, host, id, now);
+    } else {
         world.engine_mut(host).note_failure(id, now);
     }
+    shutdown::note(world, host, id, status, now);
     process::kill_all(world, host, id);
     if status == 0 {
         kubelet::stop(world, host, id, now);
@@ -393,8 +405,9 @@ pub fn time_to_end(world: &World, host: HostId, id: &str, grace: Duration) -> Du
     let Some(container) = world.engine(host).containers.get(id) else {
         return Duration::ZERO;
     };
-    match container.state.status {
-        Status::Created | Status::Exited | Status::Restarting => Duration::ZERO,
+    match (container.state.status, shutdown::time_needed(container)) {
+        (Status::Created | Status::Exited | Status::Restarting, _) => Duration::ZERO,
+        (_, Some(needed)) => needed.min(grace),
         // PID 1 ignores SIGTERM unless it installs a handler.
         _ if process::is_program(world, host, id)
             && !process::catches(world, host, id, Signal::TERM) =>
@@ -465,8 +478,13 @@ pub fn kill(
 }
 
 /// Returns the exit status after a graceful stop: 137 for a program that ignores SIGTERM and must be
-/// killed, and otherwise 0, as for MKE.
+/// killed, or that needs more than [`GRACE`], and otherwise 0, as for MKE.
 pub fn exit_by_term(world: &World, host: HostId, id: &str) -> u8 {
+    if let Some(container) = world.engine(host).containers.get(id)
+        && let Some(needed) = shutdown::time_needed(container)
+    {
+        return if needed <= GRACE { 0 } else { 137 };
+    }
     let listens =
         !process::is_program(world, host, id) || process::catches(world, host, id, Signal::TERM);
     if listens { 0 } else { 137 }

@@ -15,6 +15,8 @@
 //! | [`show`] | the JSON documents of `inspect` and the API |
 //! | [`process`] | processes of containers |
 //! | [`lifecycle`] | creating, starting, stopping and removing containers |
+//! | `runtime` | faults that keep every container from starting |
+//! | [`shutdown`] | containers that need time to shut down |
 //! | `health` | health checks |
 //! | [`swarm`] | swarms: raft, nodes, services, tasks |
 //! | [`api`] | the HTTP API |
@@ -42,8 +44,10 @@ pub mod power;
 pub mod process;
 pub mod pull;
 pub(super) mod registry;
+mod runtime;
 pub mod seam;
 pub mod show;
+pub mod shutdown;
 pub mod socket;
 pub mod swarm;
 pub mod volume;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::disk::{cannot, disk};
 use super::mke::actors;
-use super::swarm::raft;
-use super::{container, lifecycle, links, process};
+use super::swarm::{raft, service};
+use super::{container, lifecycle, links, process, runtime, shutdown};
 use crate::daemon::mke::kubelet;
 use crate::engine::container::{Restart, Status};
 use crate::engine::settings::{Flags, Settings};
@@ -63,7 +63,9 @@ pub fn start(
     let root = settings.data_root.clone();
     let fits_swarm = settings.fit_swarm();
     let maker = crate::engine::build::Maker::of(&world.hosts[host.0].packages);
+    let has_runc = runtime::has_runc(files);
     let engine = world.engine_mut(host);
+    engine.needs_runc |= has_runc;
     let has_new_store = engine.settings.storage_driver != settings.storage_driver;
     engine.images.is_containerd_store = settings.uses_snapshotter;
     engine.settings = settings;
@@ -200,6 +202,7 @@ fn bring_back(world: &mut World, host: HostId, now: Duration) {
 fn halt_container(world: &mut World, host: HostId, id: &str, status: u8, now: Duration) {
     actors::drop_actor(world, host, id);
     process::kill_all(world, host, id);
+    shutdown::note(world, host, id, status, now);
     let task = container::change(world, host, id, |one| {
         if !one.state.status.is_alive() {
             return None;
@@ -211,7 +214,7 @@ fn halt_container(world: &mut World, host: HostId, id: &str, status: u8, now: Du
         one.task.clone()
     });
     if let Some(Some(task)) = task {
-        super::swarm::service::engine_stopped(world, host, &task, status, now);
+        service::engine_stopped(world, host, &task, status, now);
     }
 }
 
@@ -250,6 +253,9 @@ pub fn stop(world: &mut World, host: HostId, how: StopMode, now: Duration) {
                 StopMode::PowerCut => 255,
                 _ => lifecycle::exit_by_term(world, host, &id),
             };
+            if how != StopMode::PowerCut {
+                service::note_interruption(world, host, &id, now);
+            }
             kubelet::stop(world, host, &id, now);
             halt_container(world, host, &id, status, now);
         }

@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use fake_mke::engine::EngineError;
 
-use super::{container, show, volume};
+use super::{container, runtime, show, volume};
 use crate::accounts;
-use crate::engine::build::major;
 use crate::engine::container::{Container, Mount, MountKind, Spec};
 use crate::engine::image::{Behaviour, Image};
 use crate::engine::process::{Attached, PendingProcess, Program};
@@ -115,18 +114,10 @@ pub(crate) fn plan(
         words,
         ..ExecOptions::default()
     };
-    let version = major(&world.engine(host).version);
     let found = program(world, host, id, asked, now)?;
     found.map(Some).map_err(|problem| {
-        let task = match version {
-            ..24 => "",
-            _ => "failed to create task for container: ",
-        };
-        let text = format!(
-            "{task}failed to create shim task: OCI runtime create failed: runc create failed: \
-             unable to start container process: {problem}: unknown"
-        );
-        EngineError::new(400, text)
+        let cause = format!("runc create failed: unable to start container process: {problem}");
+        runtime::failure(world, host, &cause)
     })
 }
 

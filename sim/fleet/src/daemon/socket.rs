@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::api::{
     HANG_POLL_INTERVAL, Request, Response, TAKES, check_version, get, init, is_true, join,
-    node_to_update, split_target, update_node, version_of,
+    node_to_update, service, split_target, update_node, version_of,
 };
 use super::clock::enter;
 use super::pull;
@@ -52,6 +52,11 @@ pub async fn send(fleet: &Fleet, host: HostId, request: &Request) -> Option<Resp
                         Err(refusal) => Response::refused(&refusal),
                     },
                 )
+            }
+            ("POST", path) if service::to_update(path).is_some() => {
+                let name = service::to_update(path).unwrap_or_default();
+                let updated = service::update(world, host, name, &query, &request.body, now);
+                at_once(updated.unwrap_or_else(|refusal| Response::refused(&refusal)))
             }
             (method, path) => {
                 let what = format!("{method} {path} of the engine's API");

@@ -180,6 +180,8 @@ pub struct State {
     pub(crate) error: String,
     /// Whether it was stopped explicitly.
     pub was_stopped: bool,
+    /// When a slow shutdown that has begun is complete.
+    pub(crate) exits_at: Option<Duration>,
     /// The number of restarts by the restart policy.
     pub restarts: u32,
     /// A counter that identifies the current run, so that events of earlier runs can be ignored.
@@ -335,4 +337,15 @@ pub fn health(container: &Container, now: Duration) -> &'static str {
         (true, Status::Running, _) => "starting",
         (true, ..) => "unhealthy",
     }
+}
+
+/// The end of a container that needs time to shut down.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Shutdown {
+    /// The host of the container.
+    pub host: HostId,
+    /// When it ended, since the start of the fleet.
+    pub at: Duration,
+    /// Whether it exited with 0. Otherwise, it was killed or has crashed.
+    pub is_clean: bool,
 }

@@ -124,6 +124,22 @@ impl Image {
         .sealed()
     }
 
+    /// Creates the image that `docker import` makes of an empty archive.
+    pub fn empty() -> Self {
+        Self {
+            layers: Vec::new(),
+            command: Vec::new(),
+            environment: Vec::new(),
+            ..Self::new("", "", 0, Behaviour::Shell)
+        }
+        .sealed()
+    }
+
+    /// Returns whether it has no files, so that none of its containers can start.
+    pub fn is_empty(&self) -> bool {
+        self.layers.is_empty()
+    }
+
     /// Computes the id and the digest from the content.
     pub(crate) fn sealed(mut self) -> Self {
         self.id = digest(&config(&self));

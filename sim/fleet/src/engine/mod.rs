@@ -123,6 +123,10 @@ pub struct Engine {
     /// For assertions: when containers have exited by themselves or become unhealthy, by
     /// [`Container::workload`]. Unlike the history of tasks, this is never pruned.
     pub failures: BTreeMap<String, Vec<Duration>>,
+    /// For assertions: how slow containers have ended, by [`Container::workload`].
+    pub(crate) shutdowns: BTreeMap<String, Vec<container::Shutdown>>,
+    /// Whether it has ever started with runc installed. Minimal hosts of tests run containers without it.
+    pub(crate) needs_runc: bool,
 }
 
 /// The swarm membership of an engine.

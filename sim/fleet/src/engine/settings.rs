@@ -57,6 +57,8 @@ pub struct Settings {
     pub cgroup_driver: String,
     /// The default address pools for networks.
     pub address_pools: Vec<String>,
+    /// The hard limit of open files in containers (`nofile` in `default-ulimits`).
+    pub open_files: Option<i64>,
     /// Overrides the minimum API version of the build.
     pub least_api: Option<String>,
     /// The error with which dockerd exits, although `--validate` accepts the settings.
@@ -85,6 +87,7 @@ impl Default for Settings {
             remaps_users: false,
             cgroup_driver: String::new(),
             address_pools: Vec::new(),
+            open_files: None,
             least_api: None,
             start_error: None,
             has_local_socket: true,
@@ -238,6 +241,9 @@ impl Settings {
             storage_driver: text("storage-driver").unwrap_or(driver),
             cgroup_driver: cgroup_driver.unwrap_or(plain.cgroup_driver),
             address_pools: pools(settings.get("default-address-pools")),
+            open_files: settings
+                .get("default-ulimits")
+                .and_then(|limits| limits["nofile"]["Hard"].as_i64()),
             least_api: text("min-api-version"),
             start_error: startup::error(settings, major),
             has_local_socket: startup::has_local_socket(&list("hosts")),

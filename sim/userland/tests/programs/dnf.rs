@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::testing::{bash as sh, host_of};
 use fleet::network::Condition;
 
-const REPOSITORY: &str = "printf '[mirantis]\\nname=MCR\\nbaseurl=https://repos.mirantis.com/rocky/\
+pub(crate) const REPOSITORY: &str = "printf '[mirantis]\\nname=MCR\\nbaseurl=https://repos.mirantis.com/rocky/\
                           $releasever/$basearch/stable-25.0\\ngpgkey=https://repos.mirantis.com/rocky/\
                           gpg\\ngpgcheck=1\\n' > /etc/yum.repos.d/docker-ee.repo\n";
 

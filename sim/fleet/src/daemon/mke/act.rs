@@ -146,7 +146,11 @@ fn in_swarm(
         Action::UpdateService(spec) => {
             for spec in for_each_platform(world, &spec) {
                 let new = service_spec(world, swarm, &spec);
-                service::update(world, swarm, &spec.name, |old| *old = new, now)?;
+                // The bootstrapper waits for the status of its update, which a repetition would reset.
+                let old = &world.swarm(swarm).find_service(&spec.name)?.spec;
+                if !old.runs_same_tasks(&new) || old.constraints != new.constraints {
+                    service::update(world, swarm, &spec.name, |old| *old = new, now)?;
+                }
             }
         }
         Action::RemoveService(name) => {

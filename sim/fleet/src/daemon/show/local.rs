@@ -1,6 +1,6 @@
 //! The JSON documents for images, volumes and networks.
 
-use crate::daemon::{host_info, volume};
+use crate::daemon::{host_info, links, volume};
 use crate::engine::image::{self, LocalImage};
 use crate::engine::network::Network;
 use crate::engine::value::{Value, map};
@@ -121,6 +121,11 @@ pub fn network(world: &World, host: HostId, one: &Network) -> Value {
         }
         _ => Value::Null,
     };
+    let options = if one.name == "bridge" {
+        map! { "com.docker.network.bridge.name": links::bridge_of(one) }
+    } else {
+        map! {}
+    };
     let mut shown = map! {
         "Name": &one.name,
         "Id": &one.id,
@@ -139,7 +144,7 @@ pub fn network(world: &World, host: HostId, one: &Network) -> Value {
         "ConfigFrom": map! { "Network": "" },
         "ConfigOnly": false,
         "Containers": map! {},
-        "Options": map! {},
+        "Options": options,
         "Labels": &one.labels,
     };
     if let (Value::Map(members), Value::List(_)) = (&mut shown, &peers) {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::daemon::lifecycle::GRACE;
+use crate::engine::container::Mount;
 use crate::engine::names;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::{AVAILABILITIES, Node};
@@ -88,17 +90,28 @@ fn engine(node: &Node) -> Value {
     }
 }
 
-fn spec(spec: &service::Spec) -> Value {
+fn mount(mount: &Mount) -> Value {
+    let mut shown = map! {
+        "Type": mount.kind.name(), "Source": &mount.source, "Target": &mount.target,
+    };
+    if let (Value::Map(members), true) = (&mut shown, mount.is_read_only) {
+        members.push(("ReadOnly".to_owned(), Value::from(true)));
+    }
+    shown
+}
+
+/// Returns a specification with the defaults that `insertDefaults` adds.
+fn spec_with_defaults(spec: &service::Spec) -> Value {
+    stored_spec(&service::Spec {
+        stop_grace_period: spec.stop_grace_period.or(Some(GRACE)),
+        lacks_placement: false,
+        ..spec.clone()
+    })
+}
+
+/// Returns a specification as it was written.
+pub(crate) fn stored_spec(spec: &service::Spec) -> Value {
     let condition = RESTARTS.iter().find(|(_, one)| *one == spec.restart);
-    let mounts: Value = spec
-        .mounts
-        .iter()
-        .map(|mount| {
-            map! {
-                "Type": mount.kind.name(), "Source": &mount.source, "Target": &mount.target,
-            }
-        })
-        .collect();
     let mut container = vec![("Image".to_owned(), Value::from(&spec.image))];
     for (name, words) in [
         ("Command", &spec.command),
@@ -113,7 +126,10 @@ fn spec(spec: &service::Spec) -> Value {
         container.push(("Labels".to_owned(), Value::from(&spec.container_labels)));
     }
     if !spec.mounts.is_empty() {
-        container.push(("Mounts".to_owned(), mounts));
+        container.push(("Mounts".to_owned(), spec.mounts.iter().map(mount).collect()));
+    }
+    if let Some(period) = spec.stop_grace_period {
+        container.push(("StopGracePeriod".to_owned(), nanoseconds(period).into()));
     }
     container.push(("Healthcheck".to_owned(), spec.health.document()));
     container.push(("Isolation".to_owned(), Value::from("default")));
@@ -139,6 +155,9 @@ fn spec(spec: &service::Spec) -> Value {
     if let (Value::Map(members), false) = (&mut template, spec.network_ids.is_empty()) {
         let networks = spec.network_ids.iter().map(|id| map! { "Target": id });
         members.push(("Networks".to_owned(), networks.collect()));
+    }
+    if let (Value::Map(members), true) = (&mut template, spec.lacks_placement) {
+        members.retain(|(name, _)| name != "Placement");
     }
     map! {
         "Name": &spec.name,
@@ -170,8 +189,17 @@ fn endpoint(spec: &service::Spec) -> Value {
     }
 }
 
-/// Returns the response to `GET /services/{id}`.
+/// Returns the response to `GET /services/{id}?insertDefaults=true`, which `docker service inspect` sends.
 pub fn service(world: &World, host: HostId, service: &Service) -> Value {
+    service_with(world, host, service, spec_with_defaults(&service.spec))
+}
+
+/// Returns the response to `GET /services/{id}`.
+pub(crate) fn stored_service(world: &World, host: HostId, service: &Service) -> Value {
+    service_with(world, host, service, stored_spec(&service.spec))
+}
+
+fn service_with(world: &World, host: HostId, service: &Service, spec: Value) -> Value {
     let wall = |time: Duration| names::timestamp(world.wall(host, time));
     let update = service.update.as_ref().map(|update| {
         let mut members = vec![
@@ -193,8 +221,8 @@ pub fn service(world: &World, host: HostId, service: &Service) -> Value {
         "Version": map! { "Index": service.version },
         "CreatedAt": wall(service.created),
         "UpdatedAt": wall(service.updated),
-        "Spec": spec(&service.spec),
-        "PreviousSpec": service.previous.as_deref().map(spec),
+        "Spec": spec,
+        "PreviousSpec": service.previous.as_deref().map(stored_spec),
         "Endpoint": map! { "Spec": map! {} },
         "UpdateStatus": update,
     }

@@ -93,6 +93,8 @@ pub fn init(
         is_reconciling: false,
         history: Vec::new(),
         outages: Vec::new(),
+        interrupted: BTreeMap::new(),
+        moves: Vec::new(),
     };
     swarm::add(&mut state, node, now);
     world.engines.swarms.push(state);

@@ -16,7 +16,7 @@ use crate::world::World;
 const CONFLICT_WINDOW: Duration = Duration::from_secs(10);
 
 /// The error if an object has changed between a client's read and its update.
-const OUT_OF_SEQUENCE: &str = "rpc error: code = Unknown desc = update out of sequence";
+pub(crate) const OUT_OF_SEQUENCE: &str = "rpc error: code = Unknown desc = update out of sequence";
 
 /// The changes to apply to a node.
 #[derive(Debug, Clone, Default)]

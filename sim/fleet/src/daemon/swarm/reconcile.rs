@@ -109,7 +109,8 @@ enum End {
 
 /// Decides whether and when to stop a task, for example because its service is gone or its node no longer qualifies.
 fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
-    if task.state.is_over() || task.stops_at.is_some_and(|until| now < until) {
+    let until = task.stops_at.max(task.ends_at);
+    if task.state.is_over() || until.is_some_and(|until| now < until) {
         return None;
     }
     if !task.should_run {
@@ -176,6 +177,8 @@ fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
     let new: Vec<&&Task> = tasks
         .iter()
         .filter(|task| task.generation == service.generation)
+        // The update has only kept these tasks, so their end does not count against it.
+        .filter(|task| !task.state.is_over() || task.since > update.started)
         .collect();
     let has_failed = |task: &&&Task| matches!(task.state, TaskState::Failed | TaskState::Rejected);
     if rolling.pauses && new.iter().any(has_failed) {

@@ -65,6 +65,7 @@ pub fn force_new_cluster(
         is_reconciling: false,
         history: Vec::new(),
         outages: Vec::new(),
+        moves: Vec::new(),
         ..world.swarm(own.swarm).clone()
     };
     let copy = world.engines.swarms.len();

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rand::Rng as _;
 
 use super::{at, tasks};
+use crate::daemon::lifecycle::GRACE;
 use crate::engine::names;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::{Availability, Node};
@@ -18,6 +19,9 @@ const MAX_FAILURES: usize = 5;
 
 /// How long a failure counts (swarmkit's `monitorFailures`).
 const RECENT: Duration = Duration::from_secs(300);
+
+/// How long a new task waits for the old task of its slot to stop (swarmkit's `defaultOldTaskTimeout`).
+const OLD_TASK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Counts a failed or rejected task against its node. A task that exits with 0 never counts.
 pub(super) fn note_failure(state: &mut Swarm, id: &str, now: Duration) {
@@ -58,10 +62,12 @@ pub(super) fn fill(world: &mut World, swarm: usize, now: Duration) {
     }
 }
 
-/// Returns the new tasks of a service, without ids. A slot of a global service is a node.
-fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> Vec<Task> {
-    let mut newest: BTreeMap<_, &Task> = BTreeMap::new();
-    for task in tasks {
+/// Returns the newest task in each slot of a service. A slot of a global service is a node.
+pub(super) fn newest<'t>(
+    tasks: &[&'t Task],
+) -> BTreeMap<(Option<u64>, Option<&'t String>), &'t Task> {
+    let mut newest = BTreeMap::new();
+    for &task in tasks {
         let place = (
             task.slot,
             task.node.as_ref().filter(|_| task.slot.is_none()),
@@ -71,6 +77,12 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             *known = task;
         }
     }
+    newest
+}
+
+/// Returns the new tasks of a service, without ids.
+fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> Vec<Task> {
+    let newest = newest(tasks);
     let places = match service.spec.replicas {
         Some(count) => Vec::from_iter((1..=count).map(|slot| (Some(slot), None))),
         None => Vec::from_iter(candidates(state, service, now).map(|node| (None, Some(&node.id)))),
@@ -91,6 +103,9 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             Some(last) if last.generation == service.generation => restart(service, last)?,
             _ => (0, now),
         };
+        let stopping = tasks.iter().filter(|old| !old.state.is_over());
+        let ends = stopping.filter_map(|old| old.ends_at.filter(|_| old.slot == slot));
+        let free_at = ends.max().filter(|_| slot.is_some()).unwrap_or_default();
         Some(Task {
             id: String::new(),
             service: service.id.clone(),
@@ -100,6 +115,8 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             image: service.spec.image.clone(),
             should_run: true,
             stops_at: None,
+            grace: service.spec.stop_grace_period.unwrap_or(GRACE),
+            ends_at: None,
             state: TaskState::Pending,
             since: now,
             created: now,
@@ -109,7 +126,7 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
             unreported: None,
             ended_with_engine: false,
             restarts,
-            starts_at,
+            starts_at: starts_at.max(free_at.min(now + OLD_TASK_TIMEOUT)),
         })
     };
     places.into_iter().filter_map(create).collect()

@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use fake_mke::engine::EngineError;
 
+use crate::daemon::clock::enter;
 use crate::daemon::swarm;
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::names;
-use crate::engine::swarm::service::{Service, Spec, TaskState, Update};
+use crate::engine::swarm::Swarm;
+use crate::engine::swarm::service::{Service, Spec, Task, TaskState, Update};
+use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -28,6 +31,18 @@ pub(crate) fn engine_stopped(world: &mut World, host: HostId, id: &str, status: 
         task.unreported = Some(status);
         task.ended_with_engine = true;
         swarm::soon(world, swarm, now);
+    }
+}
+
+/// Records that a command stops a container, if that runs a task.
+pub(crate) fn note_interruption(world: &mut World, host: HostId, container: &str, now: Duration) {
+    let engine = world.engine(host);
+    if let Some(swarm) = engine.membership.as_ref().map(|one| one.swarm)
+        && let Some(container) = engine.containers.get(container)
+        && container.state.status.is_alive()
+        && let Some(task) = container.task.clone()
+    {
+        world.swarm_mut(swarm).note_interruption(&task, now);
     }
 }
 
@@ -129,47 +144,78 @@ pub fn update(
     let mut spec = service.spec.clone();
     change(&mut spec);
     spec.image = named(&spec.image)?;
+    spec.lacks_placement &= spec.constraints.is_empty();
+    let runs_same_tasks = service.spec.runs_same_tasks(&spec);
+    let has_new_constraints = service.spec.constraints != spec.constraints;
     let state = world.swarm_mut(swarm);
     let version = state.bump(now);
     if let Some(service) = state.services.get_mut(&id) {
-        let only_count = Spec {
-            replicas: spec.replicas,
-            ..service.spec.clone()
-        };
-        let replaces = only_count != spec;
-        let only_placement = Spec {
-            constraints: spec.constraints.clone(),
-            ..only_count
-        };
-        let keeps_fitting_tasks = replaces && only_placement == spec;
         let previous = std::mem::replace(&mut service.spec, spec);
         service.previous = Some(Box::new(previous));
         service.version = version;
         service.updated = now;
         service.failures.clear();
-        if replaces {
-            service.generation += 1;
-            service.update = Some(Update {
-                started: now,
-                completed: None,
-                next: now,
-                is_paused: false,
-            });
-        }
-        if keeps_fitting_tasks {
-            for task in state.tasks.values_mut().filter(|task| task.service == id) {
-                let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-                let is_current = task.generation + 1 == service.generation && !task.state.is_over();
-                if is_current && node.is_some_and(|node| service.fits(node)) {
-                    task.generation = service.generation;
-                }
-            }
-        }
+        service.generation += u64::from(!runs_same_tasks || has_new_constraints);
+    }
+    if runs_same_tasks && has_new_constraints {
+        keep_fitting_tasks(state, &id);
+    }
+    // Each update resets the status, so a paused update continues. Only a replaced task sets it again.
+    let service = state.services.get(&id);
+    let replaces = service.is_some_and(|service| has_outdated_slot(state, service));
+    if let Some(service) = state.services.get_mut(&id) {
+        service.update = replaces.then_some(Update {
+            started: now,
+            completed: None,
+            next: now,
+            is_paused: false,
+        });
     }
     // A reconciliation that is already pending may have no alarm.
     swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)
+}
+
+/// Keeps the current tasks of a service whose constraints have changed, if their nodes still satisfy them.
+fn keep_fitting_tasks(state: &mut Swarm, id: &str) {
+    let Some(service) = state.services.get(id) else {
+        return;
+    };
+    for task in state.tasks.values_mut().filter(|task| task.service == id) {
+        let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
+        if task.generation + 1 == service.generation
+            && node.is_some_and(|node| service.allows(node))
+        {
+            task.generation = service.generation;
+        }
+    }
+}
+
+/// Returns whether the newest task of some slot is from an older specification.
+fn has_outdated_slot(state: &Swarm, service: &Service) -> bool {
+    let tasks = state.tasks.values();
+    let tasks: Vec<&Task> = tasks.filter(|task| task.service == service.id).collect();
+    let mut newest = swarm::schedule::newest(&tasks).into_values();
+    newest.any(|task| task.should_run && task.generation < service.generation)
+}
+
+impl Fleet {
+    /// Makes a service look as if a client of the API had created it without `Placement`.
+    ///
+    /// Returns whether there is such a service. Its constraints are dropped.
+    pub fn remove_placement(&self, service: &str) -> bool {
+        enter(self, |world, _| {
+            let swarms = world.engines.swarms.iter_mut();
+            let mut services = swarms.flat_map(|swarm| swarm.services.values_mut());
+            let Some(found) = services.find(|one| one.spec.name == service) else {
+                return false;
+            };
+            found.spec.lacks_placement = true;
+            found.spec.constraints.clear();
+            true
+        })
+    }
 }
 
 /// Removes a service and its tasks.

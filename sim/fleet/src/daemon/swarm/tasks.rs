@@ -6,11 +6,12 @@ use std::time::Duration;
 use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
-use crate::daemon::{container, lifecycle, process, pull, swarm};
-use crate::engine::container::{Restart, Spec};
+use crate::daemon::{container, lifecycle, process, pull, shutdown, swarm};
+use crate::engine::container::{Mount, MountKind, Restart, Spec};
 use crate::engine::image::Reference;
 use crate::engine::queue::Event;
-use crate::engine::swarm::service::{Service, Task, TaskState};
+use crate::engine::swarm::node::Availability;
+use crate::engine::swarm::service::{SLOT, Service, Task, TaskState};
 use crate::ids::HostId;
 use crate::process::Signal;
 use crate::world::World;
@@ -63,6 +64,7 @@ fn start(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Durati
     if let Err(refusal) = lifecycle::start(world, host, id, now) {
         return fail(world, swarm, &task.id, TaskState::Failed, &refusal, now);
     }
+    world.swarm_mut(swarm).note_start(task, host);
     let container = world.engine(host).containers.get(id);
     if container.is_some_and(|one| one.state.health.is_none()) {
         passed_check(world, host, &task.id, now);
@@ -184,7 +186,8 @@ fn make(
     }
     let name = task.name(&service.spec.name);
     let spec = container_spec(world, swarm, task, service);
-    let made = lifecycle::create(world, host, Some(&name), spec, now);
+    let made = check_bind_sources(world, host, &spec)
+        .and_then(|()| lifecycle::create(world, host, Some(&name), spec, now));
     match made {
         Ok(container) => {
             container::change(world, host, &container, |one| {
@@ -200,6 +203,26 @@ fn make(
         Err(refusal) => {
             fail(world, swarm, &task.id, TaskState::Rejected, &refusal, now);
         }
+    }
+}
+
+/// Fails if the source of a bind mount is missing. Unlike `docker run --volume`, a task does not create it.
+fn check_bind_sources(world: &World, host: HostId, spec: &Spec) -> Result<(), EngineError> {
+    let machine = &world.hosts[host.0];
+    // A running engine has its socket, even on the minimal hosts of tests.
+    let is_missing = |mount: &&Mount| {
+        mount.kind == MountKind::Bind
+            && mount.source != "/var/run/docker.sock"
+            && !machine.files.exists(&mount.source)
+    };
+    match spec.mounts.iter().find(is_missing) {
+        Some(Mount { source, .. }) if machine.windows.is_none() => Err(EngineError::new(
+            400,
+            format!(
+                "invalid mount config for type \"bind\": bind source path does not exist: {source}"
+            ),
+        )),
+        _ => Ok(()),
     }
 }
 
@@ -246,15 +269,19 @@ fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -
         text.replace("{{.Node.Hostname}}", host_name)
             .replace("{{.Node.ID}}", task.node.as_deref().unwrap_or_default())
             .replace("{{.Service.Name}}", &spec.name)
-            .replace("{{.Task.Slot}}", &task.slot.unwrap_or_default().to_string())
+            .replace(SLOT, &task.slot.unwrap_or_default().to_string())
     };
+    let mounts = spec.mounts.iter().map(|mount| Mount {
+        source: filled(&mount.source),
+        ..mount.clone()
+    });
     Spec {
         image: task.image.clone(),
         entrypoint: (!spec.command.is_empty()).then(|| spec.command.clone()),
         command: spec.arguments.clone(),
         environment: spec.environment.iter().map(filled).collect(),
         labels,
-        mounts: spec.mounts.clone(),
+        mounts: mounts.collect(),
         network: spec
             .networks
             .first()
@@ -268,6 +295,7 @@ fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -
 
 /// Ends a task that should not run any more.
 pub(crate) fn stop(world: &mut World, swarm: usize, id: &str, now: Duration) {
+    note_drain(world, swarm, id, now);
     let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) else {
         return;
     };
@@ -280,10 +308,20 @@ pub(crate) fn stop(world: &mut World, swarm: usize, id: &str, now: Duration) {
     let is_known = node.is_some();
     let host = host_of(world, swarm, &task);
     if let (Some(host), Some(container)) = (host, task.container.as_deref()) {
+        if let Some(ends_at) = shutdown::begin(world, host, container, task.grace, now) {
+            // The exit of the container ends the task.
+            if let Some(task) = world.swarm_mut(swarm).tasks.get_mut(id) {
+                task.ends_at = Some(ends_at);
+            }
+            let container = container.to_owned();
+            let event = Event::Gone { host, container };
+            world.engines.queue.put(ends_at, event);
+            return;
+        }
         let is_gone = !world.engine(host).containers.contains_key(container);
         let outlives = !is_gone && process::is_program(world, host, container);
         if outlives {
-            end_in_time(world, host, container, now);
+            end_in_time(world, host, container, task.grace, now);
         }
         if !is_gone && !outlives {
             let status = lifecycle::exit_by_term(world, host, container);
@@ -302,10 +340,23 @@ pub(crate) fn stop(world: &mut World, swarm: usize, id: &str, now: Duration) {
     }
 }
 
+/// Records an interruption if the task is about to stop because its node is drained.
+fn note_drain(world: &mut World, swarm: usize, id: &str, now: Duration) {
+    let state = world.swarm(swarm);
+    if let Some(task) = state.tasks.get(id)
+        && task.unreported.is_none()
+        && host_of(world, swarm, task).is_some()
+        && let Some(node) = task.node.as_ref().and_then(|id| state.nodes.get(id))
+        && node.availability == Availability::Drain
+    {
+        world.swarm_mut(swarm).note_interruption(id, now);
+    }
+}
+
 /// Sends SIGTERM to a container, and schedules its removal within the grace period.
-fn end_in_time(world: &mut World, host: HostId, id: &str, now: Duration) {
+fn end_in_time(world: &mut World, host: HostId, id: &str, grace: Duration, now: Duration) {
     container::change(world, host, id, |one| one.state.was_stopped = true);
-    let wait = lifecycle::time_to_end(world, host, id, lifecycle::GRACE);
+    let wait = lifecycle::time_to_end(world, host, id, grace);
     process::signal(world, host, id, Signal::TERM.0);
     let event = Event::Gone {
         host,

@@ -46,3 +46,27 @@ pub enum SwarmEvent {
     /// The managers have lost quorum.
     QuorumLost,
 }
+
+/// The end of a running task that a command has caused: a drain, `docker stop`, or an orderly stop of its engine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Interruption {
+    /// The time of the command.
+    pub at: Duration,
+    /// The id of the task's node.
+    pub node: String,
+    /// The host of that node.
+    pub host: HostId,
+}
+
+/// A slot whose next container after an [`Interruption`] has started on another host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Move {
+    /// The id of the service.
+    pub service: String,
+    /// The slot.
+    pub slot: u64,
+    /// The end of its previous task.
+    pub from: Interruption,
+    /// The host of its new task.
+    pub to: HostId,
+}

@@ -18,7 +18,8 @@ use std::time::Duration;
 use fake_mke::engine::EngineError;
 
 use super::network::Network;
-use history::{Record, SwarmEvent};
+use crate::ids::HostId;
+use history::{Interruption, Move, Record, SwarmEvent};
 use node::{Availability, Node};
 use objects::{Kind, Object, Tokens};
 use service::{Service, Task, TaskState};
@@ -64,6 +65,10 @@ pub struct Swarm {
     pub history: Vec<Record>,
     /// The services and Kubernetes workloads whose last ready replica a drain has stopped, in order.
     pub outages: Vec<String>,
+    /// The slots that have not started since a command stopped their task, by service id and slot.
+    pub(crate) interrupted: BTreeMap<(String, u64), Interruption>,
+    /// The slots that have then started on another host, in order.
+    pub moves: Vec<Move>,
 }
 
 /// Settings of a swarm.
@@ -199,6 +204,39 @@ impl Swarm {
     pub(crate) fn note(&mut self, at: Duration, node: &str, what: SwarmEvent) {
         let node = node.to_owned();
         self.history.push(Record { at, node, what });
+    }
+
+    /// Records that a command stops a task. Only running tasks of replicated services count.
+    pub(crate) fn note_interruption(&mut self, task: &str, at: Duration) {
+        if let Some(task) = self.tasks.get(task)
+            && task.should_run
+            && task.state == TaskState::Running
+            && let Some(slot) = task.slot
+            && let Some(node) = task.node.as_ref().and_then(|id| self.nodes.get(id))
+        {
+            let interruption = Interruption {
+                at,
+                node: node.id.clone(),
+                host: node.host,
+            };
+            let key = (task.service.clone(), slot);
+            self.interrupted.insert(key, interruption);
+        }
+    }
+
+    /// Records that the container of a task has started on a host.
+    pub(crate) fn note_start(&mut self, task: &Task, host: HostId) {
+        if let Some(slot) = task.slot
+            && let Some(from) = self.interrupted.remove(&(task.service.clone(), slot))
+            && from.host != host
+        {
+            self.moves.push(Move {
+                service: task.service.clone(),
+                slot,
+                from,
+                to: host,
+            });
+        }
     }
 
     /// Returns how often quorum was lost at or after `since`.

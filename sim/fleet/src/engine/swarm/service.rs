@@ -7,6 +7,9 @@ use super::node::Node;
 use crate::engine::container::Mount;
 use crate::engine::health::HealthCheck;
 
+/// The placeholder for the slot of a task, in its environment and in the sources of its mounts.
+pub const SLOT: &str = "{{.Task.Slot}}";
+
 /// The specification of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Spec {
@@ -40,6 +43,10 @@ pub struct Spec {
     pub host_ports: Vec<(u64, u64)>,
     /// The placement constraints.
     pub constraints: Vec<String>,
+    /// Whether it was written without `Placement`, which only clients other than the Docker CLI do.
+    pub lacks_placement: bool,
+    /// The time between SIGTERM and SIGKILL, unless the default applies.
+    pub stop_grace_period: Option<Duration>,
     /// The restart condition.
     pub restart: Restart,
     /// The delay before a restart.
@@ -52,6 +59,21 @@ pub struct Spec {
     pub update: UpdateConfig,
     /// The number of forced updates (`ForceUpdate`).
     pub force: u64,
+}
+
+impl Spec {
+    /// Returns whether a task of this specification is also one of `other`, on a node that fits both.
+    pub(crate) fn runs_same_tasks(&self, other: &Self) -> bool {
+        *other
+            == Self {
+                labels: other.labels.clone(),
+                replicas: other.replicas,
+                update: other.update,
+                constraints: other.constraints.clone(),
+                lacks_placement: other.lacks_placement,
+                ..self.clone()
+            }
+    }
 }
 
 /// The condition for replacing a task that has ended.
@@ -162,6 +184,10 @@ pub struct Task {
     pub should_run: bool,
     /// When to stop the task, after its node has ceased to satisfy the constraints.
     pub(crate) stops_at: Option<Duration>,
+    /// The time between SIGTERM and SIGKILL when the swarm stops it.
+    pub(crate) grace: Duration,
+    /// When its container ends, if that is shutting down slowly. The task is `running` until then.
+    pub(crate) ends_at: Option<Duration>,
     /// The current state.
     pub state: TaskState,
     /// When it entered that state.
@@ -252,7 +278,11 @@ impl Service {
 
     /// Returns whether a node may have tasks once it is ready.
     pub fn fits(&self, node: &Node) -> bool {
-        node.availability != super::node::Availability::Drain
-            && self.spec.constraints.iter().all(|one| node.fits(one))
+        node.availability != super::node::Availability::Drain && self.allows(node)
+    }
+
+    /// Returns whether a node satisfies the constraints.
+    pub(crate) fn allows(&self, node: &Node) -> bool {
+        self.spec.constraints.iter().all(|one| node.fits(one))
     }
 }

@@ -1,11 +1,13 @@
-//! `docker save` and `docker load`.
+//! `docker save`, `docker load` and `docker import`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, none, said, some, unknown};
 use fleet::daemon::archive::{self, LoadError};
 use fleet::daemon::disk::cannot;
+use fleet::engine::image::{Image, Reference};
 use fleet::files::{Content, Follow};
 
 /// The speed of reading or writing an archive, in bytes per second.
@@ -100,6 +102,29 @@ impl Docker<'_> {
             Some(LoadError::Said(text)) => Err(said(text)),
             Some(LoadError::NotSimulated(what)) => Err(unknown(what)),
         }
+    }
+
+    /// `docker import - NAME`, for an empty archive.
+    pub(super) async fn import(&mut self, words: &[&str]) -> Outcome {
+        let ["-", name] = words else {
+            return Err(unknown("an import other than `import - NAME`"));
+        };
+        let reference = Reference::parse(name).map_err(said)?;
+        let tag = reference.tagged();
+        let tag = tag.ok_or_else(|| said("cannot import digest reference"))?;
+        // An archive without members consists of blocks of zeros.
+        let archive = self.invocation.read_input().await;
+        if archive.iter().any(|byte| *byte != 0) {
+            return Err(unknown("an import of an archive with files"));
+        }
+        let image = Arc::new(Image::empty());
+        self.engine(|world, host, _| {
+            world.engine_mut(host).images.tag(&image, &tag);
+            Ok(())
+        })
+        .await?;
+        self.invocation.print(&format!("{}\n", image.id));
+        Ok(0)
     }
 
     async fn take_time(&mut self, content: &Content) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::flags::{Flag, Flags};
 use super::{Docker, Failure, Outcome, only, said, some, unknown, usage};
 use fleet::daemon::lifecycle::{self, Removal};
-use fleet::daemon::{container, process};
+use fleet::daemon::{container, process, shutdown};
 use fleet::engine::build;
 use fleet::engine::container::Restart;
 use fleet::process::Signal;
@@ -24,7 +24,6 @@ const UNKNOWN: &[&str] = &[
     "events",
     "export",
     "history",
-    "import",
     "manifest",
     "plugin",
     "port",
@@ -35,6 +34,16 @@ const UNKNOWN: &[&str] = &[
     "top",
     "trust",
 ];
+
+/// A container that has received SIGTERM. Times are since the start of the fleet.
+enum Stopping {
+    /// The engine ends it at this time.
+    Slowly(Duration),
+    /// Its program exits by itself, or is killed at the deadline.
+    Program { id: String, deadline: Duration },
+    /// The built-in behaviour of its image exits at this time.
+    BuiltIn { id: String, at: Duration },
+}
 
 impl Docker<'_> {
     /// Dispatches a container command, given with or without the `container` prefix.
@@ -103,52 +112,79 @@ impl Docker<'_> {
             .and_then(|text| text.parse().ok())
             .map(Duration::from_secs);
         let grace = grace.unwrap_or(lifecycle::GRACE);
+        // `stop` handles its containers at the same time, and `restart` one after the other.
+        let at_once = if word == "stop" { flags.rest.len() } else { 1 };
         let mut status = 0;
-        for name in &flags.rest {
-            let stopped = match self.stop_one(name, grace).await {
-                Ok(()) if word == "restart" => {
-                    self.engine(|world, host, now| lifecycle::start(world, host, name, now))
-                        .await
+        for names in flags.rest.chunks(at_once) {
+            let mut all = Vec::new();
+            for name in names {
+                all.push(self.terminate(name, grace).await);
+            }
+            for (name, stopping) in names.iter().zip(all) {
+                let mut stopped = match stopping {
+                    Ok(stopping) => self.await_end(stopping).await,
+                    Err(failure) => Err(failure),
+                };
+                if stopped.is_ok() && word == "restart" {
+                    stopped = self
+                        .engine(|world, host, now| lifecycle::start(world, host, name, now))
+                        .await;
                 }
-                stopped => stopped,
-            };
-            match stopped {
-                Ok(()) => self.invocation.print(&format!("{name}\n")),
-                Err(failure) => status = self.tell(failure)?,
+                match stopped {
+                    Ok(()) => self.invocation.print(&format!("{name}\n")),
+                    Err(failure) => status = self.tell(failure)?,
+                }
             }
         }
         Ok(status)
     }
 
-    /// Stops a container with SIGTERM, and kills it after the grace period.
-    async fn stop_one(&mut self, name: &str, grace: Duration) -> Result<(), Failure> {
-        let (id, is_program, took, code) = self
-            .engine(|world, host, _| {
-                let container = container::find(world, host, name)?;
-                let id = container.id.clone();
-                let is_program = process::is_program(world, host, &id);
-                let took = lifecycle::time_to_end(world, host, &id, grace);
-                let code = lifecycle::exit_by_term(world, host, &id);
-                if is_program {
-                    container::change(world, host, &id, |one| one.state.was_stopped = true);
-                    process::signal(world, host, &id, Signal::TERM.0);
-                }
-                Ok((id, is_program, took, code))
-            })
-            .await?;
-        let code = match is_program {
-            false => {
-                self.invocation.sleep(took).await;
-                code
+    /// Sends SIGTERM to a container.
+    async fn terminate(&mut self, name: &str, grace: Duration) -> Result<Stopping, Failure> {
+        self.engine(|world, host, now| {
+            let id = container::find(world, host, name)?.id.clone();
+            if let Some(at) = shutdown::begin(world, host, &id, grace, now) {
+                return Ok(Stopping::Slowly(at));
             }
-            true => {
-                let ended = tokio::time::timeout(grace, self.until_ended(&id)).await;
-                // A process that outlives the grace period gets SIGKILL.
-                if ended.is_ok() { 0 } else { 137 }
+            if !process::is_program(world, host, &id) {
+                let at = now + lifecycle::time_to_end(world, host, &id, grace);
+                return Ok(Stopping::BuiltIn { id, at });
+            }
+            container::change(world, host, &id, |one| one.state.was_stopped = true);
+            process::signal(world, host, &id, Signal::TERM.0);
+            let deadline = now + grace;
+            Ok(Stopping::Program { id, deadline })
+        })
+        .await
+    }
+
+    /// Waits until a container has exited, and kills it after the grace period.
+    async fn await_end(&mut self, stopping: Stopping) -> Result<(), Failure> {
+        let now = self.invocation.fleet.elapsed();
+        let (id, code) = match stopping {
+            Stopping::Slowly(at) => {
+                self.invocation.sleep(at.saturating_sub(now)).await;
+                // The request fails if the engine has stopped in the meantime.
+                return self.engine(|_, _, _| Ok(())).await;
+            }
+            Stopping::BuiltIn { id, at } => {
+                self.invocation.sleep(at.saturating_sub(now)).await;
+                (id, 0)
+            }
+            Stopping::Program { id, deadline } => {
+                let left = deadline.saturating_sub(now);
+                let ended = tokio::time::timeout(left, self.until_ended(&id)).await;
+                (id, if ended.is_ok() { 0 } else { 137 })
             }
         };
-        self.engine(|world, host, now| lifecycle::end(world, host, &id, code, now))
-            .await
+        self.engine(|world, host, now| {
+            // `--rm` or the swarm may have removed it since its exit.
+            if world.engine(host).containers.contains_key(&id) {
+                lifecycle::end(world, host, &id, code, now)?;
+            }
+            Ok(())
+        })
+        .await
     }
 
     /// Prints an error message and returns its exit status. Other kinds of failure are propagated.

@@ -47,6 +47,7 @@ impl Docker<'_> {
             ["tag", rest @ ..] => self.tag(rest).await,
             ["prune", rest @ ..] => self.prune_images(rest).await,
             ["load", rest @ ..] => self.load(rest).await,
+            ["import", rest @ ..] => self.import(rest).await,
             ["save", rest @ ..] => self.save(rest).await,
             [word, ..] => Err(unknown(format!("the command image {word}"))),
             [] => Err(unknown("the help of image")),

@@ -2,7 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`archive`] | `save`, `load` |
+//! | [`archive`] | `save`, `load`, `import` |
 //! | [`container`] | `rm`, `stop`, `wait`, … |
 //! | [`exec`] | `exec` |
 //! | [`flags`] | the flag parser |
@@ -203,7 +203,7 @@ impl Docker<'_> {
             ("image", rest) => self.image(rest).await,
             ("images", rest) => self.images(rest).await,
             ("rmi", rest) => self.remove_images(rest).await,
-            ("pull" | "tag" | "load" | "save", rest) => {
+            ("pull" | "tag" | "load" | "save" | "import", rest) => {
                 self.image(&[&[*command], rest].concat()).await
             }
             ("login", rest) => self.log_in(rest).await,

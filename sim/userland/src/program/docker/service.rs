@@ -63,6 +63,7 @@ const CREATE: &[Flag] = &[
     Flag::value("update-delay"),
     Flag::value("update-order"),
     Flag::value("entrypoint"),
+    Flag::value("stop-grace-period"),
     Flag::switch("detach").short('d'),
     Flag::switch("quiet").short('q'),
     Flag::switch("with-registry-auth"),
@@ -82,6 +83,7 @@ const UPDATE: &[Flag] = &[
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
+    Flag::value("stop-grace-period"),
     Flag::switch("force"),
     Flag::switch("detach").short('d'),
     Flag::switch("quiet").short('q'),
@@ -262,6 +264,8 @@ impl Docker<'_> {
             network_ids,
             replicas,
             constraints: flags.all("constraint"),
+            lacks_placement: false,
+            stop_grace_period: flags.value("stop-grace-period").map(span).transpose()?,
             is_job: flags.value("mode") == Some("replicated-job"),
             max_per_node: flags.value("replicas-max-per-node").map_or(Ok(0), number)?,
             host_ports: flags
@@ -293,6 +297,7 @@ impl Docker<'_> {
             .await?;
         let update = rolling(&flags, old.update)?;
         let policy = restart_policy(&flags, &old)?;
+        let grace = flags.value("stop-grace-period").map(span).transpose()?;
         let image = match flags.value("image") {
             Some(image) => Some(self.with_digest(image.to_owned()).await?),
             None => None,
@@ -303,6 +308,7 @@ impl Docker<'_> {
                 let change = |spec: &mut Spec| {
                     change(spec, &flags, replicas, update);
                     (spec.restart, spec.max_attempts) = policy;
+                    spec.stop_grace_period = grace.or(spec.stop_grace_period);
                     if let Some(image) = image {
                         spec.image = image;
                     }

@@ -5,6 +5,7 @@ mod daemon;
 mod images;
 mod msr;
 mod programs;
+mod state;
 
 use std::time::Duration;
 
