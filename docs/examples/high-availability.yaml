@@ -27,5 +27,3 @@ spec:
       - --san=mke.example.com # the name of the load balancer
   cluster:
     protect: true # refuse destructive changes; set to false to restore a backup
-  update:
-    drain: always

@@ -27,5 +27,3 @@ spec:
     installFlags:
       - --dtr-external-url=https://registry.example.com
       - --nfs-storage-url=nfs://nfs.example.com/msr
-  update:
-    drain: always

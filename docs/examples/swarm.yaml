@@ -16,5 +16,3 @@ spec:
     - {name: w1, role: worker, ssh: {address: 192.168.1.21}}
   cluster:
     protect: true # refuse destructive changes; set to false to restore a backup
-  update:
-    drain: always # also drain nodes before a restart with new settings

@@ -25,5 +25,3 @@ spec:
     adminPassword: ${MKE_ADMIN_PASSWORD}
     installFlags:
       - --san=mke.example.com
-  update:
-    drain: always

@@ -17,6 +17,7 @@
 //! | [`holds`], [`package_sources`] | held packages, and the repositories that a host already has |
 //! | [`sources`], [`ports`] | connectivity to repositories, registries and other hosts |
 //! | [`overlay`] | connectivity through the overlay network of a swarm |
+//! | [`container_start`] | whether a host can start a container |
 //! | [`image_copies`] | commands that copy images between hosts |
 //! | [`diagnostics`] | the parser for the logs and state of a host |
 //! | [`action`] | changes to a host, and their execution |
@@ -24,6 +25,7 @@
 pub mod action;
 mod boot;
 pub mod channel;
+pub mod container_start;
 pub mod diagnostics;
 pub mod family;
 pub mod holds;

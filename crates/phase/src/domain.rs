@@ -46,6 +46,9 @@ pub trait Admission<D: Domain>: Send + Sync {
         Ok(())
     }
 
+    /// Watches the cluster while `step` runs. It is cancelled when the step ends.
+    async fn during(&self, _cx: &Context<D>, _step: &AnyStep) {}
+
     /// Enforces the postconditions of the effects of the steps so far. An error fails `step`, but
     /// does not run its cleanup, because its own work is complete.
     async fn after(
@@ -191,6 +194,17 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Vec::new()
     }
 
+    /// Finds hosts for which the steps of a safe plan would be harmful, although no facts show that.
+    /// Returns whether there are any. [`Domain::may_be_changed`] then excludes them from a second
+    /// plan. Must not change hosts.
+    async fn withhold(
+        _cx: &Context<Self>,
+        _start: &Hosts<Self>,
+        _plan: &PlanReport,
+    ) -> Result<bool, Failure> {
+        Ok(false)
+    }
+
     /// Tests the [needs](crate::Need) of a safe plan before it is shown, and adds the notices that
     /// require this access. Must not change hosts.
     async fn check_needs(
@@ -212,13 +226,13 @@ pub trait Domain: Send + Sync + Sized + 'static {
     }
 
     /// Completes what earlier runs were waiting for, after all plans have succeeded, even empty ones.
-    /// May change only what [`Domain::admit`] may.
+    /// May change only the product's own records, and give back what earlier turns have taken.
     async fn finish(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
         Ok(())
     }
 
     /// Reports what the steps of a run have left down, however the run has ended. An error fails the
-    /// run. May change only the product's own records.
+    /// run. May change only what [`Domain::finish`] may.
     async fn conclude(_cx: &Context<Self>, _hosts: &Hosts<Self>) -> Result<(), Failure> {
         Ok(())
     }

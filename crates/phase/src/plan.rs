@@ -344,7 +344,7 @@ pub struct Risk {
     pub workload: String,
     /// For example `one-replica`.
     pub cause: String,
-    /// The id of the warning. For a notice, `outage` or `unknown`.
+    /// The id of the warning. For a notice, `outage`, `pin` or `unknown`.
     pub id: String,
     /// The volume, budget or rule that the cause refers to.
     pub detail: Option<String>,

@@ -1,45 +1,80 @@
 //! The turn of a host: the guards around its consecutive steps, in their order.
 //!
-//! | stage | when | guards |
-//! |---|---|---|
-//! | admit | before the first step | hosts that an earlier run has left broken; workloads; etcd |
-//! | record | before a step | mounts and the network; the progress of a roll; etcd; workloads |
-//! | *change* | | the steps of the phase: hooks, the drain, the change, the return to service |
-//! | confirm | after the last change | mounts and the network |
-//! | give back | after a step | the progress of a roll; etcd; workloads |
+//! | stage | guards |
+//! |---|---|
+//! | [admit](Turn::admit) | unfinished turns of other hosts; an earlier command or install; the workloads on other nodes; etcd |
+//! | [record](Turn::record) | the mounts, the network and the start of a container; the progress of a roll; the workloads |
+//! | [take down](Turn::take_down) | pin the services with local data; store the containers; stop tasks within their grace periods |
+//! | change | the steps of the phase: `before` hooks, the canary and the drain, the change itself |
+//! | [confirm](Turn::confirm) | the mounts, the network and the start of a container |
+//! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; unpin |
+//! | [conclude](Turn::conclude) | after the `after` hooks: no other service has died |
 //!
 //! The guards see only the effects of steps, so no phase can omit one. The phase manager checks
 //! the quorums before each step, and each phase waits for its own engine and managers.
 
 use async_trait::async_trait;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, StepKind, Target};
+use tokio::time::Instant;
 
 use crate::baseline::{self, Baselines};
 use crate::maintenance::agenda::progress::{self, Recorder};
+use crate::maintenance::earlier_work;
 use crate::run::{ClusterDomain, Hosts};
 use crate::safety::etcd;
-use crate::workloads::wait::{all_workers, conclusion, downtime};
+use crate::workloads::bystanders;
+use crate::workloads::data::pins::{self, Pins};
+use crate::workloads::stops::{self, Stops};
+use crate::workloads::wait::downtime::{self, Subject, interrupts};
+use crate::workloads::wait::{all_workers, conclusion};
+
+type Cx = Context<ClusterDomain>;
 
 /// The guards of one turn. Those that do not apply to its steps are `None`.
 pub(crate) struct Turn {
-    /// The number of steps that have yet to change the host.
-    changes_left: usize,
+    left: StepsLeft,
     workloads: Box<dyn Admission<ClusterDomain>>,
     baselines: Baselines,
     etcd: Option<etcd::Guard>,
     progress: Option<Recorder>,
+    outage: Option<Outage>,
+}
+
+/// The guards of a turn that may stop the tasks and containers of its host.
+struct Outage {
+    subject: Subject,
+    pins: Pins,
+    stops: Stops,
+}
+
+struct StepsLeft {
+    all: usize,
+    /// Those that change the host.
+    changes: usize,
+    /// Those that stop or return workloads.
+    interruptions: usize,
 }
 
 impl Turn {
     /// Waits until `steps` may begin.
-    pub(crate) async fn admit(
-        cx: &Context<ClusterDomain>,
-        steps: &[AnyStep],
-        hosts: &Hosts,
-    ) -> Result<Self, Failure> {
-        let changes_left = steps.iter().filter(|step| changes_host(step)).count();
-        if changes_left > 0 {
-            Box::pin(baseline::admit(cx, steps[0].host, hosts)).await?;
+    pub(crate) async fn admit(cx: &Cx, steps: &[AnyStep], hosts: &Hosts) -> Result<Self, Failure> {
+        let left = StepsLeft::of(steps);
+        let host = steps[0].host;
+        if left.changes > 0 {
+            Box::pin(baseline::admit(cx, host, hosts)).await?;
+            // The change of a broken host may be what the containers of the others need.
+            if cx.run.protects_workloads() && !baseline::is_broken(&cx.run, host) {
+                Box::pin(stops::resume(cx, hosts, |other| other != host)).await?;
+            }
+            Box::pin(earlier_work::wait(cx, steps, hosts)).await?;
+        }
+        let mut outage = None;
+        if let Some(subject) = Subject::of(steps, hosts) {
+            outage = Some(Outage {
+                pins: Box::pin(Pins::admit(cx, subject.clone(), hosts)).await,
+                stops: Stops::new(subject.clone()),
+                subject,
+            });
         }
         let workloads = match steps {
             [step] if all_workers::applies_to(step, hosts) => {
@@ -48,28 +83,18 @@ impl Turn {
             _ => downtime::admit(cx, steps, hosts).await?,
         };
         Ok(Self {
-            changes_left,
+            left,
             workloads,
             baselines: Box::pin(Baselines::begin(cx, steps, hosts)).await,
             etcd: etcd::Guard::admit(cx, steps, hosts).await?,
             progress: Recorder::of(steps, hosts),
+            outage,
         })
     }
-}
 
-#[async_trait]
-impl Admission<ClusterDomain> for Turn {
-    async fn before(
-        &mut self,
-        cx: &Context<ClusterDomain>,
-        step: &AnyStep,
-        hosts: &Hosts,
-    ) -> Result<(), Failure> {
+    async fn record(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
         if changes_host(step) {
             Box::pin(self.baselines.record(cx, hosts)).await?;
-        } else if self.changes_left == 0 && sends_traffic(step) {
-            // These steps may complete the turn of an earlier run.
-            baseline::confirm(cx, step.host, hosts).await?;
         }
         if let Some(progress) = &mut self.progress {
             progress.before(cx, step, hosts).await;
@@ -80,26 +105,85 @@ impl Admission<ClusterDomain> for Turn {
         self.workloads.before(cx, step, hosts).await
     }
 
-    async fn after(
-        &mut self,
-        cx: &Context<ClusterDomain>,
-        step: &AnyStep,
-        hosts: &Hosts,
-    ) -> Result<(), Failure> {
-        if changes_host(step) {
-            self.changes_left -= 1;
-            // The wait for workloads follows, and would report only a symptom.
-            if self.changes_left == 0 {
-                baseline::confirm(cx, step.host, hosts).await?;
-            }
+    async fn take_down(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
+        let Some(Outage { pins, stops, .. }) = &mut self.outage else {
+            return Ok(());
+        };
+        if step.has(Effect::Drains) || changes_host(step) {
+            Box::pin(pins.pin(cx, hosts)).await?;
         }
+        if changes_host(step) {
+            Box::pin(stops.take_down(cx, step, hosts)).await?;
+        }
+        Ok(())
+    }
+
+    /// This precedes the wait for workloads, which would report only a symptom.
+    async fn confirm(&self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
+        baseline::confirm(cx, step.host, hosts).await
+    }
+
+    /// The guards that count steps themselves see every step.
+    async fn give_back(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
+        let is_back = interrupts(step) && self.left.interruptions == 0;
+        let mut outage = if is_back { self.outage.as_mut() } else { None };
+        if let Some(Outage { pins, stops, .. }) = &mut outage {
+            Box::pin(pins.restore(cx)).await?;
+            Box::pin(stops.start(cx, hosts)).await?;
+        }
+        let since = Instant::now();
         if let Some(progress) = &mut self.progress {
             progress.after(cx, step).await;
         }
         if let Some(etcd) = &mut self.etcd {
             etcd.after(cx, step).await?;
         }
-        self.workloads.after(cx, step, hosts).await
+        self.workloads.after(cx, step, hosts).await?;
+        if let Some(Outage { pins, stops, .. }) = outage {
+            Box::pin(stops.confirm(cx, hosts)).await?;
+            Box::pin(pins.unpin(cx, hosts, since)).await?;
+        }
+        Ok(())
+    }
+
+    async fn conclude(&self, cx: &Cx, since: Instant) -> Result<(), Failure> {
+        match &self.outage {
+            Some(outage) => Box::pin(bystanders::check(cx, &outage.subject, since)).await,
+            None => Ok(()),
+        }
+    }
+}
+
+#[async_trait]
+impl Admission<ClusterDomain> for Turn {
+    async fn before(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
+        // These steps may complete the turn of an earlier run.
+        if self.left.changes == 0 && sends_traffic(step) {
+            self.confirm(cx, step, hosts).await?;
+        }
+        self.record(cx, step, hosts).await?;
+        self.take_down(cx, step, hosts).await
+    }
+
+    async fn during(&self, cx: &Cx, step: &AnyStep) {
+        if let Some(outage) = &self.outage
+            && self.left.interruptions > 0
+        {
+            outage.pins.watch(cx, step).await;
+        }
+    }
+
+    async fn after(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
+        let ended = Instant::now();
+        self.left.count(step);
+        if changes_host(step) && self.left.changes == 0 {
+            self.confirm(cx, step, hosts).await?;
+        }
+        self.give_back(cx, step, hosts).await?;
+        if self.left.all == 0 {
+            self.conclude(cx, ended).await?;
+        }
+        Ok(())
     }
 
     fn successor(&self) -> Option<HostId> {
@@ -107,16 +191,36 @@ impl Admission<ClusterDomain> for Turn {
     }
 }
 
-/// Completes the turns that earlier runs have left unfinished, after all steps have succeeded.
-pub(crate) async fn finish(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
-    Box::pin(baseline::finish(cx, hosts)).await?;
-    conclusion::finish_all(cx, hosts).await
+impl StepsLeft {
+    fn of(steps: &[AnyStep]) -> Self {
+        Self {
+            all: steps.len(),
+            changes: steps.iter().filter(|step| changes_host(step)).count(),
+            interruptions: steps.iter().filter(|step| interrupts(step)).count(),
+        }
+    }
+
+    fn count(&mut self, done: &AnyStep) {
+        self.all -= 1;
+        self.changes -= usize::from(changes_host(done));
+        self.interruptions -= usize::from(interrupts(done));
+    }
 }
 
-/// Stores and reports what the turns of a run have left unfinished, however it has ended.
-pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
+/// Completes the turns that earlier runs have left unfinished, after all steps have succeeded.
+pub(crate) async fn finish(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
+    Box::pin(baseline::finish(cx, hosts)).await?;
+    Box::pin(conclusion::finish_all(cx, hosts)).await?;
+    Box::pin(stops::resume(cx, hosts, |_| true)).await?;
+    Box::pin(pins::finish(cx, hosts)).await
+}
+
+/// Gives back, stores and reports what the turns of a run have left, however it has ended.
+pub(crate) async fn conclude(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
+    let is_sound = |host| !baseline::is_broken(&cx.run, host);
+    Box::pin(stops::conclude(cx, hosts, is_sound)).await;
     progress::conclude(cx, hosts).await;
-    conclusion::conclude(cx, hosts).await
+    Box::pin(conclusion::conclude(cx, hosts)).await
 }
 
 fn changes_host(step: &AnyStep) -> bool {

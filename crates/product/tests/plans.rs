@@ -285,10 +285,12 @@ fn changing_the_settings_of_one_engine_restarts_only_that_engine() {
         steps(&plan),
         [
             "configure-mcr 10.77.1.11",
+            "restart-mcr-on-workers 10.77.1.11",
+            "restart-mcr-on-workers 10.77.1.11",
             "restart-mcr-on-workers 10.77.1.11"
         ]
     );
-    assert_eq!(plan.steps[1].disruption, Disruption::Restart);
+    assert_eq!(plan.steps[2].disruption, Disruption::Restart);
 }
 
 #[test]

@@ -26,7 +26,7 @@ impl Default for Update {
         Self {
             max_unavailable: None,
             max_failures: 0,
-            drain: Drain::Upgrades,
+            drain: Drain::Always,
             drain_timeout: Duration::from_secs(600),
             drain_policy: DrainPolicy::Stop,
             ignore_workloads: Vec::new(),
@@ -42,7 +42,7 @@ pub enum Share {
     Percent(u8),
 }
 
-/// Selects the changes for which `apply` drains a worker.
+/// Selects the changes for which `apply` drains a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drain {
     /// Drain for upgrades, but not for a restart with new settings.

@@ -182,11 +182,11 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "drain",
             Kind::Word(&["upgrades", "always"]),
-            "`upgrades`: `apply` drains a node for an upgrade or a removal. `always`: also for a \
+            "`always`: `apply` drains a node before it stops its engine. `upgrades`: not for a \
              restart with new settings",
         )
-        .value("upgrades")
-        .example("always"),
+        .value("always")
+        .example("upgrades"),
         key(
             "drainTimeout",
             Kind::Duration,

@@ -35,6 +35,7 @@ const INSPECT_PACKAGE_SOURCES: &str = include_str!("../scripts/inspect_package_s
 /// The script's header documents its input and output.
 const TEST_PORTS: &str = include_str!("../scripts/test_ports.sh");
 
+const TEST_CONTAINER_START: &str = include_str!("../scripts/test_container_start.sh");
 const TEST_OVERLAY: &str = include_str!("../scripts/test_overlay.sh");
 
 const FIND_MISSING_ACCOUNTS: &str = include_str!("../scripts/find_missing_accounts.sh");
@@ -130,6 +131,14 @@ impl SystemOps for Linux {
             .title("test the overlay network")
             .timeout(Duration::from_secs(15))
             .elevated();
+        Some(command)
+    }
+
+    fn test_container_start(&self) -> Option<Command> {
+        let command = Command::script(TEST_CONTAINER_START, Effect::Read)
+            .title("test the start of a container")
+            .timeout(Duration::from_secs(60))
+            .docker();
         Some(command)
     }
 

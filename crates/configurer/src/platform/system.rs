@@ -50,6 +50,13 @@ pub trait SystemOps {
         None
     }
 
+    /// Tries to start a container, and leaves nothing behind.
+    /// [`container_start`](crate::container_start) parses the output. Returns `None` if the
+    /// platform has no such test.
+    fn test_container_start(&self) -> Option<Command> {
+        None
+    }
+
     /// Prints the state of the system, the engine and its containers, and the last lines of each
     /// log. [`Parts`](crate::diagnostics::Parts) splits the output at `mark`.
     fn show_state(&self, mark: &str, lines: u32) -> Command;

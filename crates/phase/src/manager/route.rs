@@ -30,6 +30,14 @@ impl<D: Domain> Manager<D> {
     ) -> Option<Folded> {
         let mut start = outcome.report.hosts.clone();
         let (mut folded, mut hosts) = self.plan(cx, options, course, &mut start, outcome).await?;
+        if folded.blocked.is_empty() && !folded.plan.steps.is_empty() {
+            let cx = self.checking(cx);
+            let withheld = D::withhold(&cx, &start, &folded.plan);
+            let withheld = async { withheld.await.map_err(|failure| failure.in_phase(cx.phase)) };
+            if self.attempt(&cx, withheld, outcome).await? {
+                (folded, hosts) = self.plan(&cx, options, course, &mut start, outcome).await?;
+            }
+        }
         outcome.report.hosts = start;
         if outcome.route.is_empty() || course.first().is_some() {
             return Some(folded);

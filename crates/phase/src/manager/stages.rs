@@ -254,20 +254,24 @@ impl<D: Domain> Manager<D> {
         hosts: &Hosts<D>,
         plan: &mut PlanReport,
     ) -> Result<(), Failure> {
-        let phase = self.checks.first().map_or("", |check| check.id());
-        let cx = Context {
-            phase,
-            ..cx.clone()
-        };
+        let cx = self.checking(cx);
         tokio::select! {
             biased;
             () = cx.stop.stopping() => Ok(()),
-            checked = D::check_needs(&cx, hosts, plan) => checked.map_err(|failure| failure.in_phase(phase)),
+            checked = D::check_needs(&cx, hosts, plan) => checked.map_err(|failure| failure.in_phase(cx.phase)),
+        }
+    }
+
+    /// Returns the context in which a plan is checked.
+    pub(super) fn checking(&self, cx: &Context<D>) -> Context<D> {
+        Context {
+            phase: self.checks.first().map_or("", |check| check.id()),
+            ..cx.clone()
         }
     }
 
     /// Awaits work that may be cancelled. Returns `None` if it fails, or as soon as the run is asked to stop.
-    async fn attempt<T>(
+    pub(super) async fn attempt<T>(
         &self,
         cx: &Context<D>,
         work: impl Future<Output = Result<T, Failure>>,

@@ -64,7 +64,15 @@ impl<D: Domain> Walker<'_, D> {
                 let started = self.step_started(cx, index, step, hosts, &predicted);
                 let ran = async {
                     admission.before(cx, step, hosts).await?;
-                    self.run_verified(cx, phase, step, &predicted, hosts).await
+                    let watched = async {
+                        admission.during(cx, step).await;
+                        std::future::pending().await
+                    };
+                    tokio::select! {
+                        biased;
+                        result = self.run_verified(cx, phase, step, &predicted, hosts) => result,
+                        never = watched => never,
+                    }
                 };
                 let (result, cleaned) = match ran.await {
                     Ok(()) => (admission.after(cx, step, hosts).await, None),

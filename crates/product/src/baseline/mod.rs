@@ -12,9 +12,11 @@
 //! |---|---|
 //! | `mounts` | the file systems that workloads bind-mount, after a reboot |
 //! | `network` | the overlay network and the routing mesh |
+//! | `runtime` | the start of a container |
 
 mod mounts;
 mod network;
+mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -24,15 +26,16 @@ use async_trait::async_trait;
 use config::Suggest;
 use futures_util::future::join_all;
 use phase::{AnyStep, Context, Failure, Finding, HostId};
+use rig::Command;
 
 use crate::check_id::CheckId;
 use crate::facts::{Facts, LABEL_DRAINED, NodeState};
 use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
-use crate::swarm::unlisted_nodes::{node_of, presumed_node};
+use crate::swarm::unlisted_nodes::{host_of, node_of, presumed_node};
+use crate::swarm::{nodes, prune};
 
-const TESTS: [&dyn Test; 2] = [&mounts::Mounts, &network::Network];
+const TESTS: [&dyn Test; 3] = [&mounts::Mounts, &runtime::Runtime, &network::Network];
 
 /// Timeout for a test of a node that an earlier run has changed.
 const INHERITED_TIMEOUT: Duration = Duration::from_secs(20);
@@ -82,6 +85,8 @@ struct Member {
     /// Why a test fails since a change.
     faults: Vec<(CheckId, Failure)>,
     network: network::Peer,
+    /// `None` if the host has no such test.
+    start_test: Option<Command>,
 }
 
 fn with_members<T>(run: &Run, access: impl FnOnce(&mut Members) -> T) -> T {
@@ -179,6 +184,10 @@ impl Member {
                 .collect(),
             faults: Vec::new(),
             network: network::Peer::of(hosts, facts),
+            start_test: facts
+                .platform()
+                .ok()
+                .and_then(|it| it.test_container_start()),
         })
     }
 }
@@ -252,6 +261,13 @@ pub(crate) async fn confirm_node(
     let Some(listed) = hosts.cluster.nodes.get(node) else {
         return Ok(());
     };
+    // The removal of a node needs no test.
+    if cx.run.removes_nodes()
+        && host_of(hosts, node).is_none()
+        && prune::is_selected(&cx.run, node, listed)
+    {
+        return Ok(());
+    }
     let mut tests = TESTS.into_iter();
     let Some(test) = tests.find(|test| listed.labels.contains_key(test.label())) else {
         return Ok(());

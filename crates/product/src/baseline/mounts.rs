@@ -81,8 +81,8 @@ pub(super) async fn in_use(cx: &Context<ClusterDomain>, steps: &[AnyStep], hosts
     };
     let facts = &hosts[step.host].facts;
     // Only Linux has boot ids, and `/proc/mounts`.
-    let is_linux = matches!(Boot::parse(&facts.system.boot_id), Some(Boot::Id(_)));
-    let Some(node) = facts.node_id().filter(|_| is_linux) else {
+    let (Some(node), Some(Boot::Id(_))) = (facts.node_id(), Boot::parse(&facts.system.boot_id))
+    else {
         return Paths::new();
     };
     let used = used(cx, step.host, hosts, node).await;
@@ -149,8 +149,8 @@ async fn wait(
     let what =
         format!("the file systems that workloads bind-mount on {name} to return after its reboot");
     let advice = format!(
-        "restart the containers that have started without them. To make the engine wait at boot, add \
-         `RequiresMountsFor={}` to the `[Unit]` section of a drop-in for `docker.service`",
+        "restart the containers that have started without them. To make the engine wait at boot, \
+         add `RequiresMountsFor={}` to the `[Unit]` section of a drop-in for `docker.service`",
         rig::shell::show(points.iter().map(String::as_str))
     );
     if let Err(failure) = cx.wait_until(host, &what, polling, poll).await {
@@ -164,7 +164,8 @@ async fn wait(
     }
     if was_late.load(Relaxed) {
         // A running container does not see a later mount.
-        let message = "file systems that workloads bind-mount have returned only after the engine had started";
+        let message = "file systems that workloads bind-mount have returned only after the \
+                       engine had started";
         cx.warn_of(
             CheckId::MissingMount.as_str(),
             Some(host),

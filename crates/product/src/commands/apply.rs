@@ -13,6 +13,7 @@ use crate::commands::validate_facts::ValidateFacts;
 use crate::commands::validate_hosts::ValidateHosts;
 use crate::drain::return_nodes::ReturnNodes;
 use crate::engine::api_clients::InspectApiClients;
+use crate::facts::Health;
 use crate::host::run_hooks::{HookStage, RunHooks};
 use crate::maintenance::demote_nodes::DemoteNodes;
 use crate::maintenance::promote_nodes::PromoteNodes;
@@ -131,7 +132,11 @@ fn repair(back_up: &BackUpMke, hosts: &Hosts) -> Option<Repair<ClusterDomain>> {
     if !(has_lost_node || has_lost_replica || changes_roles || awaits_cure || removes_first) {
         return None;
     }
-    let restarts = if hosts.cluster.outdated_mke(&hosts.run).is_some() {
+    // Joins wait for every MKE manager and MSR replica, and the restart may be what repairs one.
+    let blocks_joins = hosts.facts().any(|(id, facts)| {
+        baseline::is_broken(&hosts.run, id) && facts.member_health() == Health::Unhealthy
+    });
+    let restarts = if blocks_joins || hosts.cluster.outdated_mke(&hosts.run).is_some() {
         Restarts::First
     } else if removes_first {
         Restarts::AfterRemovals

@@ -32,6 +32,7 @@ use crate::swarm::unlisted_nodes::is_slow;
 use crate::swarm::{install_settings, prune};
 use crate::turn::{self, Turn};
 use crate::workloads;
+use crate::workloads::forecast::withheld;
 use crate::workloads::wait::downtime;
 
 #[async_trait]
@@ -88,6 +89,7 @@ impl Domain for ClusterDomain {
     }
 
     async fn examine(cx: &Context<Self>, hosts: &Hosts) {
+        withheld::reset(&cx.run);
         survey::note_nodes(hosts);
         Box::pin(baseline::examine(cx, hosts)).await;
     }
@@ -108,7 +110,7 @@ impl Domain for ClusterDomain {
     }
 
     fn may_be_changed(run: &Run, host: HostId) -> bool {
-        run.may_change(host)
+        run.may_change(host) && !withheld::contains(run, host)
     }
 
     /// A host is down if its engine is stopped, if the managers cannot reach its node, or if
@@ -163,6 +165,14 @@ impl Domain for ClusterDomain {
         preconditions::probes(start, plan, end)
     }
 
+    async fn withhold(
+        cx: &Context<Self>,
+        start: &Hosts,
+        plan: &PlanReport,
+    ) -> Result<bool, Failure> {
+        Box::pin(withheld::find(cx, start, plan)).await
+    }
+
     async fn check_needs(
         cx: &Context<Self>,
         start: &Hosts,
@@ -188,6 +198,7 @@ impl Domain for ClusterDomain {
         install_settings::update_records(cx, hosts).await;
         Box::pin(survey::test_new_nodes(cx, hosts)).await;
         Box::pin(turn::finish(cx, hosts)).await?;
+        withheld::conclude(cx)?;
         patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
     }
 

@@ -28,7 +28,7 @@ use crate::run::failure::Classify as _;
 use crate::run::retry::run_with_retry;
 use crate::run::{ClusterDomain, Hosts};
 pub(crate) use crate::swarm::node::Node;
-use crate::swarm::node_changes::{Change, takes_tasks};
+use crate::swarm::node_changes::Change;
 use crate::tool::names::MKE_KUBELET;
 use crate::workloads::text::summarise;
 use crate::workloads::wait::canary;
@@ -65,18 +65,16 @@ pub enum DrainScope {
     Removal,
 }
 
-/// Returns whether a host is drained before its engine stops.
+/// Returns whether a host is drained before its engine stops. That includes the only node, because
+/// a drain gives each task its grace period.
 pub(crate) fn is_drainable(hosts: &Hosts, id: HostId) -> bool {
     let facts = &hosts[id].facts;
     if !hosts.run.is_manager(id) {
         return facts.swarm.is_member();
     }
     // A drain would stop MKE's own services on a manager.
-    if hosts.run.has(Stack::Mke) || !facts.is_running_node() {
-        return false;
-    }
-    let mut nodes = hosts.cluster.nodes.iter();
-    nodes.any(|(other, node)| facts.node_id() != Some(other) && takes_tasks(node))
+    // Without a quorum, no manager lists the nodes, and none can be drained.
+    !hosts.run.has(Stack::Mke) && facts.is_running_node() && !hosts.cluster.nodes.is_empty()
 }
 
 impl Node {

@@ -8,6 +8,7 @@
 pub mod agenda;
 pub mod demote_nodes;
 mod demotion;
+pub(crate) mod earlier_work;
 pub mod hooks;
 pub mod patch;
 pub mod promote_nodes;

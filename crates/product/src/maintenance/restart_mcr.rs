@@ -1,27 +1,33 @@
 //! Restarts engines that do not respond, or whose configuration has changed.
 //!
 //! Managers are restarted one at a time, the leader last, with a health check after each. Workers
-//! are restarted a few at a time. Nodes are drained first if `spec.update.drain` is `always`.
+//! are restarted a few at a time. Nodes are drained first unless `spec.update.drain` is `upgrades`.
 
 use std::fmt;
 
 use async_trait::async_trait;
 use config::{Drain, Role};
 use configurer::Platform;
-use phase::{Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
+use phase::{Cleanup, Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
 use rig::CommandError;
+use secrecy::ExposeSecret;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::baseline;
+use crate::discovery::gather;
 use crate::drain::{DrainScope, is_drainable};
 use crate::engine::configure_mcr::{self, Reader};
 use crate::engine::{self, failed_start, refused_setting, turn};
-use crate::facts::{EngineState, Facts, SettingsTurn};
+use crate::facts::{EngineState, Facts, LABEL_DRAINED, SettingsTurn};
 use crate::host::actions::follow;
 use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
 use crate::run::failure::explain_or;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::health;
+
+const RETURN_IF_RESTORED: Cleanup =
+    Cleanup::Restore("return the node to service, if the engine runs with its previous settings");
 
 /// Restarts engines.
 pub struct RestartMcr;
@@ -54,15 +60,29 @@ fn why_restart(hosts: &Hosts, id: HostId) -> Option<String> {
 /// Returns the steps that restart the engine of a host.
 pub(super) fn steps(hosts: &Hosts, id: HostId, why: &str) -> Vec<Step<NodeStep<RestartEngine>>> {
     let (run, facts) = (&hosts.run, &hosts[id].facts);
+    let restart = Step::new(
+        id,
+        NodeStep::Change(RestartEngine),
+        why,
+        Disruption::Restart,
+    );
     // An engine that does not respond cannot stop its tasks.
     if facts.is_running_node()
         && is_drainable(hosts, id)
         && run.config.update.drain == Drain::Always
     {
-        return NodeStep::around(id, RestartEngine, Effect::StopsEngine, why);
+        let restart = restart
+            .doing([Effect::StopsEngine])
+            .on_failure(RETURN_IF_RESTORED);
+        return NodeStep::around_all(id, vec![restart], why);
     }
-    let change = NodeStep::Change(RestartEngine);
-    vec![Step::new(id, change, why, Disruption::Restart)]
+    // No earlier phase returns a broken node, because this restart may be its repair.
+    let node = facts.node_id().and_then(|id| hosts.cluster.nodes.get(id));
+    let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
+    if is_marked && baseline::is_broken(run, id) {
+        return vec![restart, NodeStep::returning(id, why)];
+    }
+    vec![restart]
 }
 
 #[async_trait]
@@ -169,6 +189,22 @@ impl Upgrade for RestartMcr {
             true => Ok(()),
             false => wait_for_replica(cx, id, hosts).await,
         }
+    }
+
+    /// [`does_not_start`] has restored the settings. A pinned database would otherwise stay down.
+    async fn revert(
+        cx: &Context<ClusterDomain>,
+        id: HostId,
+        hosts: &Hosts,
+    ) -> Result<bool, Failure> {
+        let Some(former) = &hosts[id].notes.former_settings else {
+            return Ok(false);
+        };
+        let now = gather(&cx.run, id).await?;
+        Ok(now.engine_runs()
+            && !now.engine.needs_restart
+            && now.files.texts.daemon_json.as_deref()
+                == former.text.as_ref().map(ExposeSecret::expose_secret))
     }
 }
 

@@ -5,10 +5,8 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `earlier_command` | waits for a command that has outlived its run |
 //! | `findings` | what `status` and plans say about unfinished rolls |
 
-mod earlier_command;
 pub(crate) mod findings;
 
 use std::fmt;
@@ -165,10 +163,6 @@ impl Upgrade for Roll {
         hosts: &Hosts,
     ) -> Result<(), Failure> {
         let milestone = progress::milestone(&cx.run, id);
-        if milestone.is_none() {
-            let ended = Box::pin(earlier_command::wait(cx, id, hosts)).await;
-            ended.map_err(Failure::stopping_run)?;
-        }
         let result = match (task, milestone) {
             (Task::Run { .. }, None) => run_and_check(cx, id, hosts).await,
             (Task::Reboot, None | Some(Milestone::Changed)) => reboot_host(cx, id, hosts).await,
@@ -312,7 +306,7 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
     let command = Command::words(job.command.iter().cloned(), Effect::Change)
         .title(shown_command(&cx.run))
         .timeout(job.timeout)
-        .env(earlier_command::VARIABLE, cx.run.run_id.clone());
+        .env(super::earlier_work::VARIABLE, cx.run.run_id.clone());
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
     let environment = cx.run.environment(id).into_iter();
     let command = environment.fold(command, |command, (name, value)| command.env(name, value));

@@ -300,20 +300,14 @@ pub(super) async fn wait_for_replica(
 }
 
 impl<C> NodeStep<C> {
-    /// Returns the steps that drain a node, apply `change`, and return the node to service.
-    pub(super) fn around(host: HostId, change: C, effect: Effect, why: &str) -> Vec<Step<Self>> {
-        let change = Step::new(host, Self::Change(change), why, Disruption::Restart);
-        Self::around_all(host, vec![change.doing([effect])], why)
-    }
-
-    /// Like [`Self::around`], for a change that is an upgrade.
+    /// Like [`Self::around_all`], for a single upgrade.
     pub(super) fn upgrade(host: HostId, change: C, effect: Effect, why: &str) -> Vec<Step<Self>> {
         let change = Step::new(host, Self::Change(change), why, Disruption::Restart);
         let change = change.doing([effect]).of_kind(phase::StepKind::Upgrade);
         Self::around_all(host, vec![change], why)
     }
 
-    /// Like [`Self::around`], for several steps.
+    /// Returns the steps that drain a node, apply `changes`, and return the node to service.
     pub(super) fn around_all(host: HostId, changes: Vec<Step<Self>>, why: &str) -> Vec<Step<Self>> {
         let drain = Step::new(host, Self::Drain, why, Disruption::Restart);
         let drain = drain.doing([Effect::Drains]).needing([Need::Kubernetes]);

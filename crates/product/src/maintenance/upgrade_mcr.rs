@@ -12,6 +12,7 @@ use phase::{Context, Disruption, Effect, Failure, HostId, Known, Plan, Step};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::baseline;
 use crate::discovery::gather;
 use crate::drain::{DrainScope, is_drainable};
 use crate::engine::configure_mcr::Reader;
@@ -51,7 +52,9 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let is_marked = node.is_some_and(|node| node.labels.contains_key(LABEL_DRAINED));
     let back = |why| NodeStep::returning(id, why);
     let Some(from) = outdated(run, id, facts) else {
-        let back = is_marked.then(|| back("an upgrade was interrupted"));
+        // A restart with corrected settings may follow, and is then the repair of a broken host.
+        let is_due = is_marked && !baseline::is_broken(run, id);
+        let back = is_due.then(|| back("an upgrade was interrupted"));
         return back.into_iter().collect();
     };
     let why = "the channel has newer engines";

@@ -43,11 +43,13 @@ pub(crate) enum Fault {
 }
 
 /// What works on a node, in addition to its address in the ingress network. This is stored data.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Working {
     /// Whether it reaches any other node.
     pub(crate) peers: bool,
+    /// The ids of the nodes that it reaches.
+    pub(crate) nodes: BTreeSet<String>,
     pub(crate) large_packets: bool,
     pub(crate) balancer: bool,
 }
@@ -141,12 +143,14 @@ impl Results {
         links.map(|(&(a, b), _)| (a.min(b), a.max(b))).collect()
     }
 
-    /// Returns what works, given only the links from `host`. `None` if it is not attached.
+    /// Returns what works, given only the links from `host`, and without the ids of the nodes. `None`
+    /// if it is not attached.
     pub(crate) fn working(&self, host: HostId) -> Option<Working> {
         let own = self.attachment(host)?;
         let has = |reach| self.links.values().any(|one| *one == reach);
         Some(Working {
             peers: has(Reach::Small) || has(Reach::All),
+            nodes: BTreeSet::new(),
             // The next test may have only the peers with the worst result.
             large_packets: has(Reach::All) && !has(Reach::Small),
             balancer: balancer(host, own).is_none(),
@@ -154,14 +158,28 @@ impl Results {
     }
 
     /// Returns the first thing that has worked `before` and now fails, given only the links from `host`.
-    pub(crate) fn regression(&self, host: HostId, before: Working) -> Option<Fault> {
+    /// Each of the `required` peers has answered before.
+    pub(crate) fn regression(
+        &self,
+        host: HostId,
+        before: &Working,
+        required: &BTreeSet<HostId>,
+    ) -> Option<Fault> {
         let own = match self.ingress.get(&host)? {
             Ingress::Attached(own) => *own,
             Ingress::Missing | Ingress::Hidden => return Some(Fault::NoIngress(host)),
             Ingress::Lacks(_) => return None,
         };
+        let with_required = |reach| {
+            let mut links = self.pairs(reach);
+            links.retain(|(one, other)| required.contains(one) || required.contains(other));
+            links
+        };
+        let (severed, lossy) = (with_required(Reach::Nothing), with_required(Reach::Small));
         match self.links.values().max() {
             Some(Reach::Nothing) if before.peers => Some(Fault::Isolated(host)),
+            _ if !severed.is_empty() => Some(Fault::Severed(severed)),
+            _ if before.large_packets && !lossy.is_empty() => Some(Fault::LosesLargePackets(lossy)),
             Some(Reach::Small) if before.large_packets => {
                 Some(Fault::LosesLargePackets(self.pairs(Reach::Small)))
             }
@@ -200,6 +218,7 @@ mod tests {
     });
     const EVERYTHING: Working = Working {
         peers: true,
+        nodes: BTreeSet::new(),
         large_packets: true,
         balancer: true,
     };
@@ -333,8 +352,20 @@ mod tests {
             (Ingress::Missing, &[], Some(Fault::NoIngress(host))),
             (Ingress::Hidden, &[], Some(Fault::NoIngress(host))),
         ] {
-            assert_eq!(star(own, peers).regression(host, EVERYTHING), expected);
+            assert_eq!(
+                star(own, peers).regression(host, &EVERYTHING, &BTreeSet::new()),
+                expected
+            );
         }
+    }
+
+    #[test]
+    fn each_peer_that_has_answered_must_answer_again() {
+        let results = star(Ingress::Attached(SERVING), &[Reach::All, Reach::Nothing]);
+
+        let fault = results.regression(HostId(0), &EVERYTHING, &[HostId(1), HostId(2)].into());
+
+        assert_eq!(fault, Some(Fault::Severed(links(&[(0, 2)]))));
     }
 
     #[test]
@@ -346,7 +377,10 @@ mod tests {
         ] {
             let before = star(EMPTY, before).working(HostId(0)).unwrap();
 
-            assert_eq!(star(EMPTY, &[after]).regression(HostId(0), before), None);
+            assert_eq!(
+                star(EMPTY, &[after]).regression(HostId(0), &before, &BTreeSet::new()),
+                None
+            );
         }
     }
 }

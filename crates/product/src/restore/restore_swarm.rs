@@ -15,6 +15,7 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::advice::has_address;
 use crate::check_id::CheckId;
+use crate::facts::LABEL_PAUSED;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::recovery::addresses::{self, Addresses};
@@ -24,6 +25,8 @@ use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::swarm::node_changes::Change;
+use crate::swarm::nodes;
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
 
@@ -231,6 +234,12 @@ impl Phase<ClusterDomain> for RestoreSwarm {
             .procedure
             .restore(cx, step, hosts, &self.backup)
             .await?;
+        // The backup has paused this node if its tasks needed time to stop.
+        if let Some((node, _)) = facts.nodes.iter().find(|(node, listed)| {
+            facts.node_id() == Some(node) && listed.labels.contains_key(LABEL_PAUSED)
+        }) {
+            nodes::change(cx, id, node, &cx.run.manager(id)?, &Change::Unpause).await?;
+        }
         let host = HostState::<ClusterDomain>::observed(facts);
         let old = OldManagers::of(std::iter::once((id, &host))).with_listed(&host.facts.nodes);
         record_and_remove(cx, id, &host.facts, &old.ids()).await

@@ -7,9 +7,9 @@ use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
 use crate::facts::LABEL_MOUNTS;
-use crate::run::Hosts;
+use crate::run::{Hosts, lock};
 use crate::swarm::unlisted_nodes::host_of;
-use crate::workloads::shortages::{Lacking, Unfinished};
+use crate::workloads::shortages::{Lacking, Pinned, Unfinished};
 use crate::workloads::text::list;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
@@ -64,6 +64,7 @@ fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
         let hint = unproven.hint.as_deref().unwrap_or_default();
         problems.push(CheckId::WorkloadUnproven.warning(None, &unproven.message, hint));
     }
+    pins(&survey.hosts, &found.pinned, problems);
     missing_replicas(&found.lacking, problems);
     paused_updates(&found.lacking, problems);
 }
@@ -88,6 +89,41 @@ fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
             .map(|service| format!("{} ({}/{})", service.name, service.running, service.wanted));
         let message = format!("services lack replicas: {}", list(counts, ", "));
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+    }
+}
+
+/// Warns of the pins that runs have left.
+fn pins(hosts: &Hosts, pinned: &[Pinned], problems: &mut Problems<'_>) {
+    for pin in pinned {
+        let service = &pin.service;
+        let node = hosts.cluster.nodes.get(&pin.node);
+        let (message, hint) = match node.filter(|node| !node.is_down()) {
+            // A live run removes its own pins.
+            _ if node.is_some() && lock::holder(hosts).is_some() => continue,
+            Some(node) => (
+                format!(
+                    "launchpad has pinned the service `{service}` to {}, which has its data",
+                    node.hostname
+                ),
+                format!(
+                    "`{}` removes the pin once a replica is ready there",
+                    hosts.run.config.command_line(Suggest::Apply)
+                ),
+            ),
+            None => (
+                format!(
+                    "launchpad has pinned the service `{service}` to the node that has its data, \
+                     and that node ({}) is gone",
+                    node.map_or(&pin.node, |node| &node.hostname)
+                ),
+                format!(
+                    "bring the node back. To start the service elsewhere, without that data, \
+                     run `{}`",
+                    pin.lift()
+                ),
+            ),
+        };
+        problems.push(CheckId::LocalVolume.warning(None, message, hint));
     }
 }
 

@@ -72,6 +72,7 @@ impl Survey {
             login: None,
             overlay: Vec::new(),
             services: Some(Ok(Shortages {
+                pinned: Vec::new(),
                 unproven: None,
                 lacking,
                 unfinished,

@@ -72,6 +72,8 @@ pub(crate) enum Change {
     Label(BTreeMap<String, Option<String>>),
     /// Pauses an active node, and sets [`LABEL_PAUSED`] and [`LABEL_DRAINED`] in one update.
     Pause,
+    /// Reverts `Pause`, but no drain.
+    Unpause,
     /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
     /// Sets only [`LABEL_DRAINED`], before pods are evicted.
@@ -134,10 +136,11 @@ impl Change {
                 }
             }
             Self::Release => remove(labels, LABEL_HELD),
-            Self::Restore | Self::Return => {
+            Self::Unpause if labels.get(LABEL_PAUSED).is_none() => return false,
+            Self::Restore | Self::Return | Self::Unpause => {
                 let Some(mark) = mark else { return false };
                 remove(labels, LABEL_PAUSED);
-                if matches!(self, Self::Return) {
+                if !matches!(self, Self::Restore) {
                     remove(labels, LABEL_DRAINED);
                 }
                 if is_ours {

@@ -6,9 +6,9 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use serde_json::Value;
 
-use crate::run::ClusterDomain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::{retry, run_with_retry};
+use crate::run::{ClusterDomain, Run};
 use crate::swarm::node_changes::{Change, NodeQueue, read_nodes};
 
 const REMOVE: &str = include_str!("scripts/remove_node.sh");
@@ -69,6 +69,14 @@ pub(crate) async fn wait_until_ready(
     });
     let hint = "see `docker info` on the host, and `docker node ls` on a manager";
     ready.await.map_err(|failure| failure.or_hint(hint))
+}
+
+/// Asks a manager once whether a node is down. Returns `None` if it does not answer.
+pub(crate) async fn is_down(run: &Run, manager: HostId, node: &str) -> Option<bool> {
+    let command = read_nodes([node], Duration::from_secs(30));
+    let read = run.host(manager).ok()?.run(command).await.ok()?;
+    let node: Value = serde_json::from_str(&read.stdout_text()).ok()?;
+    Some(node["Status"]["State"].as_str()? == "down")
 }
 
 /// Determines from a manager's response whether a node has left the raft group.

@@ -2,7 +2,7 @@
 //!
 //! **What launchpad has stopped must work again before it stops more of it.** No forecast can tell
 //! which change breaks a workload, so launchpad observes the first host, and changes the others only
-//! afterwards. Nothing here edits a service or a controller. The decisions need no I/O, but most of
+//! afterwards. Only `edit` writes to a service, and nothing to a controller. The decisions need no I/O, but most of
 //! them change the `Ledger`, whose module lists the order of calls. These are the main ones:
 //!
 //! 1. Before a node goes down, `Entry::before_downtime` says what is *recorded*: each workload with a
@@ -33,19 +33,28 @@
 //! | `ids` | the identifiers of nodes and workloads |
 //! | `service_spec`, `model` | the specification of a service; replicas, in one form for all kinds of workload |
 //! | `read` | queries the swarm, Kubernetes and the engines |
+//! | `edit`, `node_record` | write to a service; to a label of a node |
 //! | `decide` | records, verdicts and admission, without I/O |
 //! | `wait` | accompanies the steps of a run, and stores the records |
+//! | `data` | keeps services on the node that has their data |
+//! | `stops` | gives tasks their grace periods, and starts what no restart policy brings back |
+//! | `bystanders` | notices a service that dies on another node |
 //! | `forecast` | the outages and risks in the plan |
 //! | `shortages`, `inspect_tasks` | what `status` and `backup --swarm` need |
 
+pub(crate) mod bystanders;
+pub(crate) mod data;
 mod decide;
+mod edit;
 pub(crate) mod forecast;
 mod ids;
 pub(crate) mod inspect_tasks;
 mod model;
+mod node_record;
 pub(crate) mod read;
 mod service_spec;
 pub(crate) mod shortages;
+pub(crate) mod stops;
 pub(crate) mod text;
 pub(crate) mod wait;
 

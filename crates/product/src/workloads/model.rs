@@ -303,7 +303,7 @@ impl Workload {
             || self
                 .spec
                 .as_ref()
-                .is_some_and(|one| !one.local_volumes().is_empty())
+                .is_some_and(|spec| spec.home.is_some() || !spec.local_volumes().is_empty())
     }
 
     pub(crate) fn is_service(&self) -> bool {

@@ -1,6 +1,7 @@
 //! The specification of a service: where its tasks may run, and whether they are replaced.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -11,15 +12,48 @@ use serde_json::{Map, Value};
 use crate::facts::{Node, NodePlatform};
 use crate::swarm::node_changes::takes_tasks;
 
+/// The length of an id in `docker service ls`.
+pub(crate) const SHORT_ID: usize = 12;
+
 /// The nodes of the swarm, by their ids.
 pub(crate) type Nodes = BTreeMap<String, Node>;
 
+/// Label of a service that launchpad has pinned, with the id of the node. This is stored data.
+pub(crate) const LABEL_PIN: &str = "com.mirantis.launchpad.pin";
+
+/// How long a task may shut down by default, and whenever its engine stops.
+pub(crate) const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(10);
+
+/// The starts of the names of file systems that several hosts can share.
+const NETWORK_FILE_SYSTEMS: &[&str] = &[
+    "9p",
+    "afs",
+    "beegfs",
+    "ceph",
+    "cifs",
+    "gfs2",
+    "glusterfs",
+    "gpfs",
+    "juicefs",
+    "lustre",
+    "moosefs",
+    "nfs",
+    "ocfs2",
+    "rclone",
+    "s3fs",
+    "seaweedfs",
+    "smb",
+    "sshfs",
+];
+
 /// The output of `docker service inspect`. The engine omits empty values.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct ServiceSpec {
     #[serde(rename = "ID")]
     pub(crate) id: String,
+    #[serde(default)]
+    pub(crate) version: Version,
     spec: Spec,
     previous_spec: Option<IgnoredAny>,
     #[serde(default)]
@@ -27,17 +61,32 @@ pub(crate) struct ServiceSpec {
     /// The volumes that all eligible nodes have on shared storage, although the service does not say so.
     #[serde(skip)]
     pub(crate) shared_volumes: Vec<String>,
+    /// The node on which a pin holds the service whenever that node goes down.
+    #[serde(skip)]
+    pub(crate) home: Option<String>,
+    /// Changes if the owner changes the tasks or their number.
+    #[serde(skip)]
+    pub(crate) digest: u64,
 }
 
-#[derive(Debug, Deserialize)]
+/// Counts the changes of a service.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Version {
+    pub(crate) index: u64,
+}
+
+#[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Spec {
+    #[serde(default)]
+    labels: Value,
     task_template: Template,
     #[serde(default)]
     endpoint_spec: Value,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Template {
     container_spec: Container,
@@ -47,7 +96,7 @@ struct Template {
     networks: Vec<Value>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Container {
     mounts: Vec<Value>,
@@ -56,7 +105,7 @@ struct Container {
     stop_grace_period: Option<u64>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Placement {
     constraints: Vec<String>,
@@ -64,7 +113,7 @@ struct Placement {
     max_replicas: usize,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct RestartPolicy {
     pub(crate) condition: Condition,
@@ -85,6 +134,44 @@ pub(crate) enum Condition {
 }
 
 impl ServiceSpec {
+    /// Parses one service, and computes its digest.
+    pub(crate) fn parse(json: &str) -> Option<Self> {
+        let mut document: Value = serde_json::from_str(json).ok()?;
+        let mut parsed = Self::deserialize(&document).ok()?;
+        let spec = &mut document["Spec"];
+        let placement = spec["TaskTemplate"]["Placement"].as_object_mut();
+        placement.and_then(|placement| placement.remove("Constraints"));
+        let mut hasher = DefaultHasher::new();
+        [&spec["TaskTemplate"], &spec["Mode"]].hash(&mut hasher);
+        parsed.own_constraints().for_each(|it| it.hash(&mut hasher));
+        parsed.digest = hasher.finish();
+        Some(parsed)
+    }
+
+    /// Returns the id as `docker service ls` shows it.
+    pub(crate) fn short_id(&self) -> &str {
+        self.id.get(..SHORT_ID).unwrap_or(&self.id)
+    }
+
+    pub(crate) fn constraints(&self) -> &[String] {
+        &self.spec.task_template.placement.constraints
+    }
+
+    /// Returns the id of the node to which launchpad has pinned the service.
+    pub(crate) fn pin(&self) -> Option<&str> {
+        let node = self.spec.labels[LABEL_PIN].as_str()?;
+        self.constraints()
+            .contains(&pin_constraint(node))
+            .then_some(node)
+    }
+
+    /// Returns the constraints without the pin.
+    fn own_constraints(&self) -> impl Iterator<Item = &String> {
+        let pin = self.pin().map(pin_constraint);
+        let all = self.constraints().iter();
+        all.filter(move |constraint| Some(*constraint) != pin.as_ref())
+    }
+
     pub(crate) fn restart_policy(&self) -> &RestartPolicy {
         &self.spec.task_template.restart_policy
     }
@@ -125,7 +212,7 @@ impl ServiceSpec {
     /// Returns how long the swarm lets a task shut down.
     pub(crate) fn stop_grace_period(&self) -> Duration {
         let period = self.spec.task_template.container_spec.stop_grace_period;
-        period.map_or(Duration::from_secs(10), Duration::from_nanos)
+        period.map_or(DEFAULT_GRACE_PERIOD, Duration::from_nanos)
     }
 
     pub(crate) fn publishes_ports(&self) -> bool {
@@ -161,6 +248,13 @@ impl ServiceSpec {
         self.has_paused_update() || self.update_status["State"] == "rollback_paused"
     }
 
+    pub(crate) fn is_updating(&self) -> bool {
+        matches!(
+            self.update_status["State"].as_str(),
+            Some("updating" | "rollback_started")
+        )
+    }
+
     /// Returns the maximum number of tasks on one node.
     pub(crate) fn per_node(&self) -> usize {
         let mut ports = self.spec.endpoint_spec["Ports"]
@@ -177,43 +271,78 @@ impl ServiceSpec {
         }
     }
 
-    /// Returns the named volumes whose data is on the node of a task.
+    pub(crate) fn has_mounts(&self) -> bool {
+        !self.mounts().is_empty()
+    }
+
+    fn mounts(&self) -> &[Value] {
+        &self.spec.task_template.container_spec.mounts
+    }
+
+    fn writable_mounts(&self) -> impl Iterator<Item = &Value> {
+        self.mounts().iter().filter(|it| it["ReadOnly"] != true)
+    }
+
+    /// Returns the named volumes whose data is on the node of a task, and outlives the task.
     pub(crate) fn local_volumes(&self) -> Vec<&str> {
-        let is_local = |mount: &&Value| {
-            let driver = &mount["VolumeOptions"]["DriverConfig"];
-            mount["Type"] == "volume" && is_local_driver(&driver["Name"], &driver["Options"])
-        };
-        let mounts = self.spec.task_template.container_spec.mounts.iter();
-        let names = mounts
-            .filter(is_local)
-            .filter_map(|mount| mount["Source"].as_str());
-        names
-            .filter(|name| !name.is_empty() && !self.shared_volumes.iter().any(|one| one == name))
-            .collect()
+        let mounts = self.mounts().iter();
+        mounts.filter_map(|it| self.local_volume(it)).collect()
+    }
+
+    /// Returns those of them that the service can write to.
+    pub(crate) fn writable_volumes(&self) -> Vec<&str> {
+        let mounts = self.writable_mounts();
+        mounts.filter_map(|it| self.local_volume(it)).collect()
+    }
+
+    fn local_volume<'m>(&self, mount: &'m Value) -> Option<&'m str> {
+        let name = mount["Source"].as_str().filter(|name| !name.is_empty())?;
+        let driver = &mount["VolumeOptions"]["DriverConfig"];
+        let is_new_for_each_task = name.contains(".Task.ID") || name.contains(".Task.Name");
+        let is_local = mount["Type"] == "volume"
+            && is_local_driver(&driver["Name"], &driver["Options"])
+            && driver["Options"]["type"] != "tmpfs"
+            && !self.shared_volumes.iter().any(|shared| shared == name);
+        (is_local && !is_new_for_each_task).then_some(name)
+    }
+
+    pub(crate) fn writable_bind_sources(&self) -> impl Iterator<Item = &str> {
+        bind_sources(self.writable_mounts())
     }
 
     /// Returns the paths of the host that its tasks bind-mount.
     pub(crate) fn bind_sources(&self) -> impl Iterator<Item = &str> {
-        bind_sources(&self.spec.task_template.container_spec.mounts)
+        bind_sources(self.mounts().iter())
     }
 
     /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
     /// rule that the facts cannot decide counts as satisfied.
     pub(crate) fn eligible<'n>(&self, nodes: &'n Nodes) -> impl Iterator<Item = &'n String> {
-        let platforms = &self.spec.task_template.placement.platforms;
         let is_eligible = move |(id, node): &(&String, &Node)| {
-            takes_tasks(node)
-                && !self.excludes(id, node)
-                && (platforms.is_empty()
-                    || platforms.iter().any(|one| runs_on(one, &node.platform)))
+            takes_tasks(node) && !self.excludes(id, node) && self.supports(node)
         };
         nodes.iter().filter(is_eligible).map(|(id, _)| id)
     }
 
-    /// Returns whether a constraint is known to exclude a node.
+    /// Returns whether a constraint or a pin is known to exclude a node.
     pub(crate) fn excludes(&self, id: &str, node: &Node) -> bool {
-        let mut constraints = self.spec.task_template.placement.constraints.iter();
-        constraints.any(|one| satisfies(id, node, one) == Some(false))
+        let home = self.home.as_deref().or(self.pin());
+        home.is_some_and(|home| home != id) || self.violates(id, node)
+    }
+
+    /// Returns whether the service could run on a node if that were active, and without any pin.
+    pub(crate) fn permits(&self, id: &str, node: &Node) -> bool {
+        !self.violates(id, node) && self.supports(node)
+    }
+
+    fn violates(&self, id: &str, node: &Node) -> bool {
+        self.own_constraints()
+            .any(|it| satisfies(id, node, it) == Some(false))
+    }
+
+    fn supports(&self, node: &Node) -> bool {
+        let platforms = &self.spec.task_template.placement.platforms;
+        platforms.is_empty() || platforms.iter().any(|it| runs_on(it, &node.platform))
     }
 
     /// Names a rule that [`Self::eligible`] cannot evaluate for this node.
@@ -229,10 +358,13 @@ impl ServiceSpec {
     }
 }
 
-/// Returns the paths of the host among the mounts of a service or a container.
-pub(crate) fn bind_sources(mounts: &[Value]) -> impl Iterator<Item = &str> {
+/// Returns the constraint that pins a service to a node.
+pub(crate) fn pin_constraint(node: &str) -> String {
+    format!("node.id=={node}")
+}
+
+fn bind_sources<'m>(mounts: impl Iterator<Item = &'m Value>) -> impl Iterator<Item = &'m str> {
     mounts
-        .iter()
         .filter(|mount| mount["Type"] == "bind")
         .filter_map(|mount| mount["Source"].as_str())
 }
@@ -240,10 +372,15 @@ pub(crate) fn bind_sources(mounts: &[Value]) -> impl Iterator<Item = &str> {
 /// Returns whether a volume with this driver keeps its data on its node.
 pub(crate) fn is_local_driver(name: &Value, options: &Value) -> bool {
     let system = options["type"].as_str().unwrap_or_default();
-    let is_remote = ["nfs", "cifs", "smb", "ceph"]
+    matches!(name.as_str(), None | Some("local")) && !is_network_file_system(system)
+}
+
+/// Any other type counts as local, because a needless pin loses no data.
+pub(crate) fn is_network_file_system(kind: &str) -> bool {
+    let kind = kind.trim_start_matches("fuse.");
+    NETWORK_FILE_SYSTEMS
         .iter()
-        .any(|name| system.starts_with(name));
-    matches!(name.as_str(), None | Some("local")) && !is_remote
+        .any(|name| kind.starts_with(name))
 }
 
 /// Evaluates a placement constraint. Returns `None` if the facts cannot decide it.

@@ -16,7 +16,7 @@ use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
-use crate::workloads::service_spec::{Nodes, ServiceSpec};
+use crate::workloads::service_spec::{LABEL_PIN, Nodes, ServiceSpec, pin_constraint};
 use crate::workloads::wait::state::name_hosts;
 
 pub(crate) struct Shortages {
@@ -24,6 +24,24 @@ pub(crate) struct Shortages {
     pub(crate) unfinished: Vec<Unfinished>,
     /// Describes the other services that are in doubt.
     pub(crate) unproven: Option<Failure>,
+    pub(crate) pinned: Vec<Pinned>,
+}
+
+/// A service that launchpad has pinned.
+pub(crate) struct Pinned {
+    pub(crate) service: String,
+    /// The id of its node.
+    pub(crate) node: String,
+}
+
+impl Pinned {
+    /// Returns the command that removes the pin.
+    pub(crate) fn lift(&self) -> String {
+        let constraint = pin_constraint(&self.node);
+        let edits = ["--constraint-rm", &constraint, "--label-rm", LABEL_PIN];
+        let words = ["docker", "service", "update"].into_iter().chain(edits);
+        rig::shell::show(words.chain([self.service.as_str()]))
+    }
 }
 
 /// A service that lacks tasks, or the rest of an update.
@@ -155,7 +173,14 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
                 .all(|node| !node.workloads.contains(&service.name))
         })
         .collect();
+    let pinned = found.workloads.values().filter_map(|service| {
+        Some(Pinned {
+            service: service.name.clone(),
+            node: service.spec.as_ref()?.pin()?.to_owned(),
+        })
+    });
     Shortages {
+        pinned: pinned.collect(),
         lacking,
         unfinished,
         unproven: (!unproven.is_empty()).then(|| shortfall::untested(&unproven)),

@@ -172,7 +172,7 @@ async fn unusable_mke_certificates_reach_no_manager() {
 
 #[tokio::test(start_paused = true)]
 async fn workloads_of_the_user_are_protected_despite_a_prefix_of_the_vendor() {
-    const FRAGILE: &str = "--mount type=bind,src=/etc,dst=/host busybox sh -c 'test ! -e /host/patched && sleep 1000000'";
+    const FRAGILE: &str = "--mount type=bind,src=/etc,dst=/host,readonly busybox sh -c 'test ! -e /host/patched && sleep 1000000'";
     const SERVICE: &str = "service create --quiet --mode global --constraint node.role==worker";
     const CONTAINER: &str = "run --detach --restart always";
     for (host, create, name) in [

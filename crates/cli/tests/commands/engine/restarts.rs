@@ -6,7 +6,7 @@ use fleet::engine::swarm::node::Availability;
 use crate::site::{Site, assert_has, settle};
 use crate::*;
 
-pub(crate) const ALWAYS: (&str, &str) = ("  mcr:", "  update: {drain: always}\n  mcr:");
+pub(crate) const UNDRAINED: (&str, &str) = ("  mcr:", "  update: {drain: upgrades}\n  mcr:");
 const DEBUG: &str = "mcrConfig: {debug: true}";
 
 /// Returns the drains, stops and returns of a host's node so far.
@@ -32,12 +32,13 @@ pub(crate) fn history(site: &Site, name: &str) -> Vec<&'static str> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_workers_are_drained_for_a_setting_and_only_on_request() {
+async fn only_workers_are_drained_for_a_setting_unless_that_is_turned_off() {
     let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
     site.hosts.insert("w1", DEBUG);
+    site.edits.push(UNDRAINED);
     site.expect("apply", 0).await;
     site.hosts.extend([("m1", DEBUG), ("w2", DEBUG)]);
-    site.edits.push(ALWAYS);
+    site.edits.clear();
 
     let ran = site.expect("apply", 0).await;
 
@@ -48,26 +49,25 @@ async fn only_workers_are_drained_for_a_setting_and_only_on_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_worker_that_tests_a_setting_is_drained() {
+async fn the_worker_that_tests_a_setting_returns_with_its_previous_ones() {
     let hosts = installed().await;
     settle().await;
     let keys = "user: lab}\n    mcrConfig: {labels: [com.docker.shelf=3]}\n";
     let config = CONFIG.replace("user: lab}\n", keys);
 
-    let ran = run(&hosts, &config.replace(ALWAYS.0, ALWAYS.1), "apply").await;
+    let ran = run(&hosts, &config, "apply").await;
 
     assert_eq!(ran.status, 1, "{}", ran.stderr);
     assert_has(&ran.stderr, "it is running with the previous ones again");
-    assert_has(&ran.stderr, "the node `w1` stays drained");
-    let is_drained = "docker node ls | grep w1 | grep -q Drain";
-    assert_eq!(hosts.run_script(HostId(0), is_drained).await, 0);
+    assert_has(&ran.stderr, "the drain of this run was undone");
+    let is_active = "docker node ls | grep w1 | grep -q Active";
+    assert_eq!(hosts.run_script(HostId(0), is_active).await, 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stopped_engine_is_started_without_a_drain() {
-    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    let site = Site::installed(&["m1", "w1"], &[]).await;
     site.on("w1", "systemctl stop docker.socket docker").await;
-    site.edits.push(ALWAYS);
 
     site.expect("apply", 0).await;
 
@@ -78,9 +78,8 @@ async fn a_stopped_engine_is_started_without_a_drain() {
 async fn a_saved_plan_does_not_run_without_its_drains() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.hosts.insert("w1", DEBUG);
-    site.edits.push(ALWAYS);
     let saved = site.expect("plan --out plan.json", 3).await;
-    site.edits.clear();
+    site.edits.push(UNDRAINED);
 
     let given = Given {
         home: Some(saved.home),
@@ -97,7 +96,7 @@ async fn the_plan_says_that_pods_stay_without_credentials() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
     site.hosts.insert("w1", DEBUG);
     let login = "adminUsername: admin, adminPassword: s3cret-of-admin, ";
-    site.edits.extend([ALWAYS, (login, "")]);
+    site.edits.push((login, ""));
 
     let plan = site.expect("plan", 3).await;
 

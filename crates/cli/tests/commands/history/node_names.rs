@@ -15,7 +15,7 @@ async fn messages_about_a_drained_node_give_both_names() {
     let site = installed(&["m1", "w1", "w2"], &[]).await;
     let drain = "docker node update --availability drain \
                  --label-add com.mirantis.launchpad.drained=true \
-                 --label-add com.mirantis.launchpad.mounts=/srv w1";
+                 --label-add com.mirantis.launchpad.mounts='[\"/\"]' w1";
     site.on("m1", drain).await;
 
     let plan = renamed(&site, "plan").await;

@@ -47,7 +47,7 @@ async fn a_plan_is_listed_with_its_pending_steps() {
 
     assert_eq!(empty["summary"], "no changes");
     assert_has(&page, "The cluster matches the configuration.");
-    assert_eq!(drifted["summary"], "2 steps pending");
+    assert_eq!(drifted["summary"], "4 steps pending");
 }
 
 #[tokio::test(start_paused = true)]

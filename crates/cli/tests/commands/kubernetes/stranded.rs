@@ -86,6 +86,6 @@ async fn parked(real: Option<&Client>) {
     assert_has(&cordoned.stderr, "will-not-return");
     assert_has(&cordoned.stderr, "parked/db (w1)");
     assert_has(&cordoned.stderr, "`kubectl uncordon w1`");
-    assert_has(&open.stdout, "pinned to the node of their volume");
+    assert_has(&open.stdout, "pinned to the node of their data");
     assert!(!open.stderr.contains("will-not-return"), "{}", open.stderr);
 }

@@ -208,6 +208,7 @@ impl Trial {
             Some(&Budget::new("web", Limit::MaxUnavailable(1))),
         );
         in_use::start_workloads(fleet, self.leader).await;
+        in_use::start_database(fleet, self.leader).await;
         fleet.world(|world| {
             let node = world.engine(self.leader).membership.clone().unwrap().node;
             world.swarm_mut(0).leader = Some(node);

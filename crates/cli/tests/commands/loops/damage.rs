@@ -132,7 +132,7 @@ const UNINSTALLED: Harm = Harm::Script(
 
 /// A service with a replica on each of two workers. It does not start on a host with `/tmp/broken`.
 const SERVICE: &str = "docker service create --quiet --name fragile --label fleet.serves --replicas 2 --replicas-max-per-node 1 \
-    --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
+    --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host,readonly \
     busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
 
 const THREE: &str = "m1 m2 m3";

@@ -123,6 +123,7 @@ impl Trial {
             database: Database {
                 worker,
                 is_pinned: rng.random(),
+                has_volume: false,
                 starts_in: Duration::from_secs(rng.random_range(5..=90)),
                 has_health_check: rng.random(),
             },
@@ -137,7 +138,7 @@ impl Trial {
             Rollout::DrainAndRestart,
             Rollout::DrainAndReboot,
         ];
-        Self {
+        let mut trial = Self {
             kind,
             hosts,
             workers: workers.len(),
@@ -146,7 +147,10 @@ impl Trial {
             concurrency: if rng.random_ratio(1, 3) { 2 } else { 1 },
             is_harmless: rng.random_ratio(3, 5),
             is_split: rng.random_ratio(1, 4),
-        }
+        };
+        let database = &mut trial.stack.database;
+        database.has_volume = database.is_pinned && rng.random();
+        trial
     }
 
     async fn play(&self) -> Result<Outcome, String> {
@@ -214,8 +218,8 @@ impl Trial {
 
     fn config(&self, site: &Site) -> String {
         let mut config = site.config();
-        if self.rollout == Rollout::DrainAndRestart {
-            config += "  update: {drain: always}\n";
+        if self.rollout == Rollout::Restart {
+            config += "  update: {drain: upgrades}\n";
         }
         let settings = if self.is_harmless {
             "{debug: true}"

@@ -6,7 +6,7 @@ use fleet::packages::State;
 use crate::harness::trace::block_on_simulated;
 use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::Installed;
-use crate::loops::roll::{has_finished, repeat_until_done};
+use crate::loops::roll::{has_finished, repeat_until_done, with_database};
 use crate::loops::trial::{check_run, must_succeed};
 use crate::maintenance::roll::boot_ids;
 use crate::site::Site;
@@ -24,7 +24,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, ref layout, _) = event::draw(seed);
     let installed = Installed::on(layout);
     let outdated = async || {
-        let cluster = installed.cluster().await?;
+        let cluster = with_database(&installed).await?;
         for name in UPDATES {
             let script = format!("cat /proc/sys/kernel/random/boot_id >/root/{name}");
             cluster.fleet.offer_update(name, &script);

@@ -25,10 +25,10 @@ const HOSTS: [&str; 5] = ["m1", "w1", "w2", "w3", "w4"];
 /// The command, and the keys of `spec.update`.
 type Rollout = (&'static str, &'static str);
 
-const RESTART: Rollout = ("apply", "");
-const SKIPPING: Rollout = ("apply", "drainPolicy: skip");
-const IN_PAIRS: Rollout = ("apply", "maxUnavailable: 2");
-const DRAIN: Rollout = ("apply", "drain: always");
+const RESTART: Rollout = ("apply", "drain: upgrades");
+const SKIPPING: Rollout = ("apply", "drain: upgrades, drainPolicy: skip");
+const IN_PAIRS: Rollout = ("apply", "drain: upgrades, maxUnavailable: 2");
+const DRAIN: Rollout = ("apply", "");
 const COMMAND: Rollout = ("roll --yes --only worker --sudo --", "");
 const REBOOT: Rollout = ("roll --yes --reboot --sudo --", "");
 

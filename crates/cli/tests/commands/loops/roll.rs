@@ -11,6 +11,7 @@ use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::Installed;
 use crate::loops::trial::{TRIES, check_run, must_succeed};
 use crate::site::Site;
+use crate::site::in_use::start_database;
 
 /// Notes the boot of each of its runs. Clusters with a Windows worker are only rebooted.
 const COMMAND: [&str; 5] = [
@@ -31,7 +32,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (rng, ref layout, _) = event::draw(seed);
     let installed = Installed::on(layout);
     let counted = block_on_simulated(async {
-        let cluster = installed.cluster().await?;
+        let cluster = with_database(&installed).await?;
         let started = cluster.fleet.elapsed();
         let ran = roll(&cluster, None, true).await?;
         let run = Undisturbed::of(&cluster.fleet, ran, started);
@@ -40,7 +41,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
     let (cluster, run) = counted.map_err(|why| format!("without a fault: {why}"))?;
     let plan = FaultPlan::Drawn(rng).plan(layout, &cluster.fleet, &run);
     let disturbed = block_on_simulated(async {
-        let cluster = installed.cluster().await?;
+        let cluster = with_database(&installed).await?;
         let signals = plan.prepare(&cluster.fleet);
         let first = roll(&cluster, signals, false).await?;
         plan.end(&cluster.fleet).await;
@@ -53,6 +54,12 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         }
     });
     disturbed.map_err(|why| format!("roll on {layout:?}\n{plan}\n{why}"))
+}
+
+pub(super) async fn with_database(installed: &Installed) -> Result<Site, String> {
+    let cluster = installed.cluster().await?;
+    start_database(&cluster.fleet, cluster.id("m1")).await;
+    Ok(cluster)
 }
 
 /// Rolls all hosts, and checks how often each has run the command and whether it has rebooted.

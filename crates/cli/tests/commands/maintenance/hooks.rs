@@ -1,6 +1,6 @@
 //! Tests `hooks.maintenance`, which run around the downtime of each host.
 
-use crate::engine::restarts::{ALWAYS, history};
+use crate::engine::restarts::history;
 use crate::safety::failed_queries::fail_program;
 use crate::site::{Site, assert_has, settle};
 use crate::*;
@@ -18,7 +18,7 @@ const PENDING: &str = "the hooks of `maintenance.after` have not completed";
 /// Installs a cluster with the hooks, and changes a setting of its workers.
 async fn site(names: &[&'static str]) -> Site {
     let mut site = Site::bare(names, &[]);
-    site.edits.extend([HOOKS, ALWAYS]);
+    site.edits.push(HOOKS);
     site.expect("apply", 0).await;
     settle().await;
     let workers = names.iter().filter(|name| name.starts_with('w'));

@@ -1,6 +1,7 @@
 //! Tests how nodes are taken out of service, and returned to it.
 
 mod busy_hosts;
+mod container_start;
 mod disturbed_upgrades;
 mod drains;
 mod hooks;
@@ -8,6 +9,6 @@ mod inactive_workers;
 mod mounts;
 mod overlay;
 mod patch;
-mod resume;
+pub(crate) mod resume;
 pub(crate) mod roll;
 mod smoke_tests;

@@ -281,3 +281,46 @@ async fn the_stored_record_keeps_a_node_drained() {
     assert_availability(&site, "w1", "active").await;
     assert_no_record(&site).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cut_between_two_workers_stops_the_roll_at_the_first() {
+    let site = swarm(&["m1", "m2", "m3", "w1", "w2"]).await;
+    let line = roll("--only worker", "sleep 60");
+    let cut = async {
+        site.on("m1", "sleep 30").await;
+        let (one, other) = (site.id("w1"), site.id("w2"));
+        site.fleet
+            .world(|world| world.network.set_cut(one, other, true));
+    };
+
+    let (ran, ()) = tokio::join!(site.expect(&line, 1), cut);
+
+    assert_has(&ran.stderr, "passes no traffic between w1 and w2");
+    assert_availability(&site, "w1", "drain").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_that_goes_down_during_a_turn_is_not_required() {
+    let site = swarm(&["m1", "m2", "m3", "w1"]).await;
+    site.make_leader("m1");
+    let line = roll("--only w1", "sleep 60");
+
+    tokio::join!(
+        site.expect(&line, 0),
+        site.on("m3", "sleep 30; systemctl stop docker.socket docker")
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_query_of_the_only_peer_hides_no_fault() {
+    let site = swarm(&["m1", "w1"]).await;
+    let wrapper = r#"test -e /tmp/once && exec /usr/bin/nsenter "$@"; : >/tmp/once; sleep 60"#;
+    let script =
+        format!("echo '{wrapper}' >/usr/local/bin/nsenter; chmod +x /usr/local/bin/nsenter");
+    site.on("m1", &script).await;
+
+    let ran = site.expect(&roll("--only w1", BLOCK), 1).await;
+
+    site.on("m1", "test -e /tmp/once").await;
+    assert_has(&ran.stderr, ISOLATED);
+}

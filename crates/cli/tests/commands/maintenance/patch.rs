@@ -171,3 +171,23 @@ async fn a_failed_roll_must_be_finished_first() {
     assert_has(&ran.stderr, "[failed-command]");
     assert!(updated(&site).is_empty());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reboot_waits_for_the_install_of_a_killed_run() {
+    let site = swarm().await;
+    let install = "job=/run/launchpad-patch/job; mkdir -p $job; echo $$ >$job/pid; sleep 300; \
+                   touch /root/updated; echo 0 >$job/status";
+    let before = boot_ids(&site);
+    let rolls = async {
+        let roll = "roll --yes --reboot --only w1";
+        let early = site.expect(&format!("{roll} --drain-timeout 1m"), 1).await;
+        assert_has(&early.stderr, "an earlier command or install to end");
+        assert!(rebooted(&site, &before).is_empty());
+        site.expect(roll, 0).await;
+    };
+
+    tokio::join!(site.on("w1", install), rolls);
+
+    assert_eq!(updated(&site), ["w1"]);
+    assert_eq!(rebooted(&site, &before), ["w1"]);
+}

@@ -51,7 +51,7 @@ async fn assert_no_trace(site: &Site) {
 }
 
 /// Kills a run when `moment` has come, and waits until its lock has expired.
-async fn kill(site: &Site, line: &str, moment: impl Fn() -> bool) {
+pub(crate) async fn kill(site: &Site, line: &str, moment: impl Fn() -> bool) {
     let has_come = async {
         while !moment() {
             tokio::time::sleep(Duration::from_millis(1)).await;

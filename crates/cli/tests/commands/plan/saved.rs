@@ -153,7 +153,7 @@ async fn plan_for_many_hosts_is_summarised_unless_verbose() {
     fleet.add_registry("docker.io");
     let (start, rest) = CONFIG.split_once("  - role: manager").unwrap();
     let (_, end) = rest.split_once("  mcr:").unwrap();
-    let config = format!("{start}{hosts}  mcr:{end}");
+    let config = format!("{start}{hosts}  update: {{drain: upgrades}}\n  mcr:{end}");
     let ran = run(&fleet, &config, "apply").await;
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let changed = config.replace("debug: false", "debug: true");

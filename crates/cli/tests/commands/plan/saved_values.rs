@@ -6,6 +6,7 @@ use std::path::Path;
 use insta::assert_snapshot;
 use serde_json::Value;
 
+use crate::engine::restarts::UNDRAINED;
 use crate::site::{Site, settle};
 use crate::{Given, Ran, run_in, sent};
 
@@ -111,7 +112,7 @@ async fn saved_plan_stops_before_unreviewed_follow_up_steps() {
 
 #[tokio::test(start_paused = true)]
 async fn legacy_plan_without_pins_runs_with_a_warning() {
-    let mut site = Site::installed(&["m1", "w1", "w2"], &[]).await;
+    let mut site = Site::undrained(&["m1", "w1", "w2"], &[]).await;
     site.on(
         "m1",
         "docker node update --label-rm com.mirantis.launchpad.cluster m1",
@@ -164,7 +165,8 @@ fn read_sample(name: &str) -> String {
 async fn apply_plans_of(release: &str) -> (Site, String) {
     let id_after = |start: &str, plan: &str| Some(plan.split_once(start)?.1[..25].to_owned());
     let site = Site::bare(&["m1", "r1", "w1", "w2"], &[]);
-    let mut config = read_sample("launchpad.yaml");
+    // These plans have the restarts without drains that were the default of their releases.
+    let mut config = read_sample("launchpad.yaml").replace(UNDRAINED.0, UNDRAINED.1);
     for line in read_sample("changes.txt").lines() {
         let [name, old, new] = Vec::from_iter(line.split('|')).try_into().unwrap();
         config = config.replace(old, new);

@@ -13,8 +13,8 @@ const BREAKS: (&str, &str) = (
 );
 
 pub(super) async fn with_web(hosts: &[&'static str], rest: &str) -> Site {
-    let site = Site::installed(hosts, &[]).await;
-    let create = "docker service create --quiet --name web --constraint node.role==worker --mount type=bind,src=/etc,dst=/host";
+    let site = Site::undrained(hosts, &[]).await;
+    let create = "docker service create --quiet --name web --constraint node.role==worker --mount type=bind,src=/etc,dst=/host,readonly";
     site.on("m1", &format!("{create} {rest}")).await;
     site
 }
@@ -196,8 +196,8 @@ async fn a_replacement_that_exits_at_once_has_not_finished() {
 
 #[tokio::test(start_paused = true)]
 async fn the_plan_says_how_to_cure_a_worker_before_the_managers_restart() {
-    let mut site = Site::installed(TWO, &[]).await;
-    let create = "docker service create --quiet --name web --mode global --mount type=bind,src=/etc,dst=/host";
+    let mut site = Site::undrained(TWO, &[]).await;
+    let create = "docker service create --quiet --name web --mode global --mount type=bind,src=/etc,dst=/host,readonly";
     site.on("m1", &format!("{create} {CRASHES}")).await;
     site.hosts.insert("w1", "mcrConfig: {labels: [broken=yes]}");
     site.expect("apply --drain-timeout 30s", 1).await;
@@ -217,7 +217,7 @@ async fn the_plan_says_how_to_cure_a_worker_before_the_managers_restart() {
 
 #[tokio::test(start_paused = true)]
 async fn the_hint_moves_a_sole_pod_back_from_the_node_on_which_it_fails() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     let db = Workload {
         on_broken_node: Some(Breakage::Unready),
         ..Workload::new(Kind::StatefulSet, "db")
@@ -239,7 +239,7 @@ async fn the_hint_moves_a_sole_pod_back_from_the_node_on_which_it_fails() {
 
 #[tokio::test(start_paused = true)]
 async fn a_plain_upgrade_and_its_repetition_fail_until_the_pods_are_back() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     let db = Workload {
         on_broken_node: Some(Breakage::Unready),
         ..Workload::new(Kind::StatefulSet, "db")

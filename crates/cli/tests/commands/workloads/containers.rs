@@ -137,7 +137,7 @@ async fn a_broken_container_holds_up_every_run_until_its_owner_stops_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_plan_names_the_containers_that_stay_stopped() {
+async fn the_plan_names_the_containers_that_are_started_again_or_end() {
     let site = Site::installed(&["m1", "r1"], &[]).await;
     let script = "run='docker run --detach --name'; $run plain nginx; $run brief --rm nginx; \
         $run kept --restart always nginx; $run edge --restart on-failure nginx; $run old nginx; docker stop old";
@@ -147,11 +147,11 @@ async fn the_plan_names_the_containers_that_stay_stopped() {
 
     assert_has(
         &plan.stdout,
-        "Outage: plain containers without a restart policy stay stopped after their engine restarts: plain (r1). ",
+        "stop with their engine, and are then started again: edge (r1), plain (r1).",
     );
     assert_has(
         &plan.stdout,
-        "exit with 0 when their engine stops: edge (r1). ",
+        "end for good when their engine stops: brief (r1). ",
     );
 }
 

@@ -8,7 +8,7 @@ use crate::site::stack::Stack;
 const HARMLESS: (&str, &str) = ("role: worker", "role: worker, mcrConfig: {debug: true}");
 
 async fn with_stack(hosts: &[&'static str], stack: Stack) -> Site {
-    let site = Site::installed(hosts, &[]).await;
+    let site = Site::undrained(hosts, &[]).await;
     stack.deploy(&site).await;
     site
 }
@@ -225,7 +225,7 @@ async fn a_client_that_exits_with_its_database_does_not_stop_the_drain_after_its
     let site = with_stack(TWO, Stack::pinned("w2", &["w1"])).await;
     let create = "docker node update --availability pause w1
         docker service create --quiet --name shop --replicas 2 --constraint node.role==worker \
-            --mount type=bind,src=/etc,dst=/host busybox sh -c 'until test -e /host/db-down; do sleep 2; done; exit 1'
+            --mount type=bind,src=/etc,dst=/host,readonly busybox sh -c 'until test -e /host/db-down; do sleep 2; done; exit 1'
         docker node update --availability active w1";
     site.on("m1", create).await;
     let before = boot_ids(&site);

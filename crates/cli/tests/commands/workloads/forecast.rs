@@ -4,7 +4,6 @@ use fleet::daemon::mke::kubernetes::{Budget, Limit};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::engine::restarts::ALWAYS;
 
 const VOLUME: &str = "--mount type=volume,src=data,dst=/data --constraint node.role==worker";
 const JOB: &str = "--mode replicated-job --constraint node.hostname==w1";
@@ -58,9 +57,9 @@ async fn many_services_share_one_line_and_json_lists_them_all() {
         .expect(&format!("{ROLL} --dry-run --output json"), 3)
         .await;
 
-    assert_has(&text.stdout, "db19 (data), and 30 more [local-volume]");
+    assert_has(&text.stdout, "db19 (volume data on w1), and 30 more.");
     let plan: Value = serde_json::from_str(&data.stdout).unwrap();
-    let last = json!({ "workload": "db49", "cause": "local-volume", "id": "local-volume", "detail": "data" });
+    let last = json!({ "workload": "db49", "cause": "local-storage", "id": "pin", "detail": "volume data on w1" });
     assert_eq!((&plan["risks"][39], &plan["losses"]), (&last, &json!([])));
 }
 
@@ -81,8 +80,9 @@ async fn protect_refuses_to_move_a_task_away_from_its_volume() {
     )
     .await;
     create(&site, "global", &format!("{VOLUME} --mode global")).await;
+    create(&site, "kept", VOLUME).await;
     site.expect(ROLL, 0).await;
-    create(&site, "ledger", VOLUME).await;
+    create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;
 
     let refused = site
         .expect_refusal(ROLL, "local volumes: ledger (data)")
@@ -138,7 +138,6 @@ async fn a_removal_names_what_stays_on_the_node() {
 async fn the_saved_plan_of_an_earlier_release_only_warns_of_a_volume() {
     let mut site = Site::installed(TWO, &[]).await;
     site.cluster = "protect: true";
-    site.edits.push(ALWAYS);
     site.hosts.insert("w1", "mcrConfig: {debug: true}");
     let plan = site.expect("plan --out plan.json", 3).await;
     create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;
@@ -240,17 +239,14 @@ async fn a_volume_is_local_unless_each_eligible_node_has_it_on_shared_storage() 
     site.on("m1", "docker node update --availability active w2")
         .await;
     let plan = format!("{ROLL} --dry-run");
-    assert_has(&site.expect(&plan, 3).await.stdout, "[local-volume]");
+    assert_has(
+        &site.expect(&plan, 3).await.stdout,
+        "db (volume data on w1)",
+    );
 
     site.on("w2", volume).await;
 
-    assert!(
-        !site
-            .expect(&plan, 3)
-            .await
-            .stdout
-            .contains("[local-volume]")
-    );
+    assert!(!site.expect(&plan, 3).await.stdout.contains("volume data"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -263,8 +259,11 @@ async fn a_pinned_service_does_not_move_and_one_with_a_volume_gets_no_second_rep
 
     let plan = site.expect(&format!("{ROLL} --dry-run"), 3).await.stdout;
 
-    assert_has(&plan, "of their volume are down while it is drained: db.");
+    assert_has(
+        &plan,
+        "of their data are down while it is drained: db, files.",
+    );
     assert_has(&plan, "only one node are down while it is drained: cache.");
-    assert_has(&plan, "while that replica moves: files.");
+    assert_has(&plan, "their rollback target: files (volume data on w2).");
     assert!(!plan.contains("add a replica"), "{plan}");
 }

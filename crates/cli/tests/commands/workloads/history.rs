@@ -5,7 +5,7 @@ use super::*;
 const ROLL_MANAGER: &str = "roll --yes --only m1 --drain-timeout 30s --sudo --";
 
 async fn with_service(flags: &str, script: &str) -> Site {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     let create = "docker service create --detach --name app --constraint node.hostname==m1";
     site.on("m1", &format!("{create} {flags} busybox sh -c '{script}'"))
         .await;
@@ -37,7 +37,7 @@ async fn a_task_that_completes_by_itself_is_not_down() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_crash_loop_is_reported_with_its_error() {
-    let mount = "--mount type=bind,src=/tmp,dst=/host";
+    let mount = "--mount type=bind,src=/tmp,dst=/host,readonly";
     let site = with_service(
         mount,
         "until test -e /host/broken; do sleep 1; done; exit 78",
@@ -56,7 +56,7 @@ async fn a_new_crash_loop_is_reported_with_its_error() {
 
 #[tokio::test(start_paused = true)]
 async fn a_crash_loop_without_a_restart_delay_is_not_taken_for_a_return() {
-    let flags = "--restart-delay 1ms --mount type=bind,src=/tmp,dst=/host";
+    let flags = "--restart-delay 1ms --mount type=bind,src=/tmp,dst=/host,readonly";
     let site = with_service(
         flags,
         "until test -e /host/broken; do sleep 1; done; sleep 3; exit 1",

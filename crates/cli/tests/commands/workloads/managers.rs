@@ -40,17 +40,17 @@ async fn managers_are_drained_only_for_steps_that_stop_their_containers() {
     assert_eq!(drained(&site, "roll -- true").await, [""; 0]);
     site.edits
         .push(("role: manager", "role: manager, mcrConfig: {debug: true}"));
-    assert_eq!(drained(&site, "apply --yes").await, [""; 0]);
-    site.edits
-        .push(("cluster:", "update: {drain: always}\n  cluster:"));
     assert_eq!(drained(&site, "apply --yes").await, all);
+    site.edits
+        .push(("cluster:", "update: {drain: upgrades}\n  cluster:"));
+    assert_eq!(drained(&site, "apply --yes").await, [""; 0]);
     site.edits.clear();
     site.channel = "stable-26.1";
     assert_eq!(drained(&site, "apply --yes").await, all);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_only_active_node_is_not_drained() {
+async fn the_only_active_node_is_drained_too() {
     let site = Site::installed_as(Kind::Channel, MANAGERS, &[], &[]).await;
     site.on(
         "m1",
@@ -58,7 +58,7 @@ async fn the_only_active_node_is_not_drained() {
     )
     .await;
 
-    assert_eq!(drained(&site, "roll --reboot --only m1").await, [""; 0]);
+    assert_eq!(drained(&site, "roll --reboot --only m1").await, ["m1"]);
     site.expect("roll --yes --reboot", 0).await;
 }
 
@@ -75,7 +75,10 @@ async fn two_replicas_on_one_manager_never_stop_together() {
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn the_repair_of_a_bad_patch_ends_with_the_manager_that_was_spared() {
-    let site = with_web_on_m1(&format!("--mount type=bind,src=/etc,dst=/host {CRASHES}")).await;
+    let site = with_web_on_m1(&format!(
+        "--mount type=bind,src=/etc,dst=/host,readonly {CRASHES}"
+    ))
+    .await;
     site.expect("roll --yes --reboot --sudo -- touch /etc/broken", 1)
         .await;
     site.make_leader("m3");

@@ -2,6 +2,7 @@
 //! outage which its plan does not name, or that succeeds while a workload is down.
 
 mod breaking;
+mod bystanders;
 mod canary;
 mod containers;
 mod dependencies;
@@ -11,6 +12,8 @@ mod managers;
 mod relapses;
 mod repeating;
 mod returning;
+mod stops;
+mod storage;
 
 use fake_mke::kubernetes::Operator;
 use fleet::daemon::mke::kubernetes::{Kind, Workload};

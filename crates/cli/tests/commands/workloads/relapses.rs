@@ -35,8 +35,8 @@ async fn assert_last_worker_is_spared(site: &mut Site) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn a_late_crash_of_a_task_stops_every_run_until_the_setting_is_reverted() {
-    let mut site = Site::installed(THREE, &[]).await;
-    let flags = "--replicas 3 --replicas-max-per-node 1 --constraint node.role==worker --mount type=bind,src=/etc,dst=/host";
+    let mut site = Site::undrained(THREE, &[]).await;
+    let flags = "--replicas 3 --replicas-max-per-node 1 --constraint node.role==worker --mount type=bind,src=/etc,dst=/host,readonly";
     site.on(
         "m1",
         &format!("docker service create --quiet --name web {flags} {PROGRAM}"),
@@ -55,7 +55,7 @@ async fn a_late_crash_of_a_task_stops_every_run_until_the_setting_is_reverted() 
 
 #[tokio::test(start_paused = true)]
 async fn a_late_crash_of_a_container_stops_every_run() {
-    let mut site = Site::installed(THREE, &[]).await;
+    let mut site = Site::undrained(THREE, &[]).await;
     for worker in &THREE[1..] {
         site.on(
             worker,
@@ -73,7 +73,7 @@ async fn a_late_crash_of_a_container_stops_every_run() {
 #[tokio::test(start_paused = true)]
 async fn a_late_crash_of_a_pod_stops_every_run() {
     for kind in [Kind::StatefulSet, Kind::DaemonSet] {
-        let mut site = Site::installed(THREE, &[]).await;
+        let mut site = Site::undrained(THREE, &[]).await;
         let crashes = Some(Crashes {
             after: Duration::from_secs(15),
             since: EPOCH + site.fleet.elapsed() + Duration::from_secs(30),
@@ -96,8 +96,8 @@ async fn a_late_crash_of_a_pod_stops_every_run() {
 
 #[tokio::test(start_paused = true)]
 async fn a_crash_between_two_runs_keeps_the_record_open() {
-    let mut site = Site::installed(TWO, &[]).await;
-    let flags = "--constraint node.hostname==w1 --health-cmd true --health-interval 20s --mount type=bind,src=/etc,dst=/host";
+    let mut site = Site::undrained(TWO, &[]).await;
+    let flags = "--constraint node.hostname==w1 --health-cmd true --health-interval 20s --mount type=bind,src=/etc,dst=/host,readonly";
     site.on(
         "m1",
         &format!("docker service create --quiet --name web {flags} {PROGRAM}"),
@@ -114,7 +114,7 @@ async fn a_crash_between_two_runs_keeps_the_record_open() {
 
 #[tokio::test(start_paused = true)]
 async fn the_policy_skip_spares_the_namesakes_of_a_container_that_crashes_late() {
-    let mut site = Site::installed(THREE, &[]).await;
+    let mut site = Site::undrained(THREE, &[]).await;
     site.edits
         .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
     for worker in &THREE[1..] {
@@ -130,17 +130,17 @@ async fn the_policy_skip_spares_the_namesakes_of_a_container_that_crashes_late()
 
 #[tokio::test(start_paused = true)]
 async fn the_policy_skip_does_not_trust_a_task_between_its_crashes() {
-    let mut site = Site::installed(THREE, &[]).await;
+    let mut site = Site::undrained(THREE, &[]).await;
     site.edits
         .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
-    site.on("m1", &format!("docker service create --quiet --name web --mode global --restart-delay 1ms --mount type=bind,src=/etc,dst=/host {PROGRAM}")).await;
+    site.on("m1", &format!("docker service create --quiet --name web --mode global --restart-delay 1ms --mount type=bind,src=/etc,dst=/host,readonly {PROGRAM}")).await;
 
     assert_last_worker_is_spared(&mut site).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_container_that_recycles_itself_is_no_relapse() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     site.on(
         "w1",
         "docker run --detach --restart always busybox sleep 30; sleep 40",

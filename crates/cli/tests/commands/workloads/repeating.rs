@@ -21,9 +21,9 @@ const BREAK: &str = "touch /tmp/broken";
 
 /// Returns three workers with one replica of `web` each, after a run has broken those on `only`.
 async fn broken(only: &str) -> Site {
-    let site = Site::installed(THREE, &[]).await;
+    let site = Site::undrained(THREE, &[]).await;
     let create = "docker service create --quiet --name web --replicas 2 --replicas-max-per-node 1 \
-        --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host \
+        --constraint node.role==worker --mount type=bind,src=/tmp,dst=/host,readonly \
         busybox sh -c 'test ! -e /host/broken && sleep 1000000'";
     with_last_slot_on(&site, "w2", site.on("m1", create)).await;
     site.expect(&roll(only, BREAK), 1).await;
@@ -158,7 +158,7 @@ async fn the_next_run_waits_for_pods() {
 
 #[tokio::test(start_paused = true)]
 async fn after_ctrl_c_the_hook_stays_pending_until_the_workloads_are_back() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     let keys = "mcrConfig: {log-level: warn}, hooks: {maintenance: {after: [touch /tmp/joined]}}";
     site.hosts.insert("w1", keys);
     serve(&site, "proxy", "--mode global").await;
@@ -223,7 +223,7 @@ async fn no_node_goes_down_if_the_recorded_workloads_become_unreadable() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_node_cures_a_workload_before_the_pending_hooks_run() {
-    let mut site = Site::installed(TWO, &["w3"]).await;
+    let mut site = Site::undrained(TWO, &["w3"]).await;
     site.edits
         .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
     site.hosts
@@ -284,7 +284,7 @@ async fn a_node_whose_replica_is_back_is_protected_despite_its_record() {
 
 #[tokio::test(start_paused = true)]
 async fn a_replica_in_a_long_restart_delay_is_not_an_old_fault() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     let flags =
         "--replicas 2 --replicas-max-per-node 1 --constraint node.role==worker --restart-delay 20m";
     create(&site, "web", flags).await;
@@ -321,7 +321,7 @@ impl Sink for Planning {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_whose_second_plan_is_empty_waits_for_what_another_run_has_stopped() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     serve(&site, "web", "--mode global").await;
     site.hosts.insert("w1", "mcrConfig: {debug: true}");
     let printed = Capture::default();

@@ -8,9 +8,15 @@ const SETTING: &str = "mcrConfig: {log-level: warn}";
 
 /// Returns a cluster whose next `apply` restarts the engines of both workers without a drain.
 pub(super) async fn with_new_setting() -> Site {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     site.hosts.extend([("w1", SETTING), ("w2", SETTING)]);
     site
+}
+
+/// Creates an `on-failure` service that launchpad must not edit, and so cannot start again.
+async fn create_fragile(site: &Site, name: &str, flags: &str) {
+    create(site, name, flags).await;
+    site.fleet.remove_placement(name);
 }
 
 pub(super) async fn assert_replicas(site: &Site, name: &str, count: &str) {
@@ -33,7 +39,7 @@ async fn paste_cure(site: &Site, ran: &Ran) {
 #[tokio::test(start_paused = true)]
 async fn a_task_that_the_swarm_gives_up_stops_the_run_at_once_and_status_warns_until_the_cure() {
     let site = with_new_setting().await;
-    create(&site, "web", FRAGILE).await;
+    create_fragile(&site, "web", FRAGILE).await;
     let started = site.fleet.elapsed();
 
     let ran = site.expect("apply", 1).await;
@@ -51,7 +57,7 @@ async fn a_task_that_the_swarm_gives_up_stops_the_run_at_once_and_status_warns_u
 #[tokio::test(start_paused = true)]
 async fn repeating_a_stopped_run_does_not_take_the_last_replica() {
     let site = with_new_setting().await;
-    create(&site, "web", FRAGILE).await;
+    create_fragile(&site, "web", FRAGILE).await;
     site.expect("apply", 1).await;
 
     site.expect("apply", 1).await;
@@ -65,10 +71,10 @@ async fn repeating_a_stopped_run_does_not_take_the_last_replica() {
 
 #[tokio::test(start_paused = true)]
 async fn with_the_policy_skip_a_command_spares_the_nodes_with_the_remaining_replicas() {
-    let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let mut site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
     site.edits
         .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
-    create(
+    create_fragile(
         &site,
         "web",
         "--replicas 3 --replicas-max-per-node 1 --restart-condition on-failure",
@@ -85,7 +91,7 @@ async fn with_the_policy_skip_a_command_spares_the_nodes_with_the_remaining_repl
 async fn an_override_continues_and_names_the_loss_at_the_end() {
     for flag in ["--force-drain", "--skip-check workload-down"] {
         let site = with_new_setting().await;
-        create(&site, "web", FRAGILE).await;
+        create_fragile(&site, "web", FRAGILE).await;
 
         let ran = site.expect(&format!("apply {flag}"), 0).await;
 
@@ -101,7 +107,7 @@ async fn the_policy_skip_changes_the_other_hosts_but_does_not_succeed() {
     let mut site = with_new_setting().await;
     site.edits
         .push(("cluster:", "update: {drainPolicy: skip}\n  cluster:"));
-    create(
+    create_fragile(
         &site,
         "web",
         &format!("{FRAGILE} --constraint node.hostname==w1"),
@@ -116,8 +122,8 @@ async fn the_policy_skip_changes_the_other_hosts_but_does_not_succeed() {
 
 #[tokio::test(start_paused = true)]
 async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
-    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
-    create(
+    let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
+    create_fragile(
         &site,
         "agent",
         "--mode global --restart-condition on-failure",
@@ -128,7 +134,6 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
         .expect("roll --yes --sudo -- systemctl restart docker", 1)
         .await;
 
-    assert_has(&ran.stderr, "agent [may-not-return]");
     assert_has(&ran.stderr, "`agent` has no ready replica on m");
     assert_replicas(&site, "agent", "2/2").await;
     assert_has(&site.expect("status --all", 0).await.stdout, "agent (2/3)");
@@ -145,8 +150,8 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_of_the_swarm_only_warns() {
-    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+async fn a_backup_of_the_swarm_starts_the_services_that_it_has_ended() {
+    let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
     create(
         &site,
         "agent",
@@ -156,12 +161,13 @@ async fn a_backup_of_the_swarm_only_warns() {
 
     let ran = site.expect("backup --swarm --yes", 0).await;
 
-    assert_has(&ran.stderr, "`docker service update --force agent`");
+    assert_has(&ran.log(), "started the service `agent` again");
+    assert_replicas(&site, "agent", "3/3").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_drain_that_uses_up_the_last_attempt_stops_the_run() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     create(
         &site,
         "once",
@@ -183,7 +189,7 @@ async fn a_drain_that_uses_up_the_last_attempt_stops_the_run() {
 
 #[tokio::test(start_paused = true)]
 async fn what_will_not_return_is_repeated_at_the_end_with_its_cure() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     create(&site, "never", "--replicas 3 --restart-condition none").await;
 
     site.expect_refusal(
@@ -203,7 +209,7 @@ async fn what_will_not_return_is_repeated_at_the_end_with_its_cure() {
 
 #[tokio::test(start_paused = true)]
 async fn losing_the_last_good_task_of_a_paused_update_stops_the_run() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     create(&site, "web", "--replicas 2 --constraint node.hostname==w1").await;
     site.on("m1", "! docker service update --args no-such-program web")
         .await;
@@ -231,7 +237,7 @@ async fn pods_are_awaited_without_a_drain() {
 
 #[tokio::test(start_paused = true)]
 async fn a_removal_waits_for_what_can_run_elsewhere() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     serve(&site, "web", "--replicas 2").await;
     create(&site, "own", "--constraint node.hostname==w1").await;
     create(&site, "agent", "--mode global").await;
@@ -257,7 +263,7 @@ async fn a_restart_warns_of_workloads_that_cannot_be_read() {
 
 #[tokio::test(start_paused = true)]
 async fn what_a_hook_has_stopped_is_not_awaited() {
-    let mut site = Site::installed(TWO, &[]).await;
+    let mut site = Site::undrained(TWO, &[]).await;
     site.on("m1", "docker node update --label-add serves=yes m1")
         .await;
     create(&site, "web", "--constraint node.labels.serves==yes").await;
@@ -276,7 +282,7 @@ async fn what_a_hook_has_stopped_is_not_awaited() {
 async fn the_number_of_commands_does_not_grow_with_the_workloads() {
     let mut counts = Vec::new();
     for number in [1, 40] {
-        let site = Site::installed(TWO, &[]).await;
+        let site = Site::undrained(TWO, &[]).await;
         for index in 0..number {
             create(&site, &format!("web{index}"), "--detach --replicas 3").await;
             site.on("w1", "docker run --detach --restart always nginx")
@@ -344,7 +350,7 @@ async fn ignoring_a_workload_keeps_the_others_protected() {
 
 #[tokio::test(start_paused = true)]
 async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
-    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
     site.make_leader("m1");
 
     for (node, condition, chosen) in [
@@ -369,7 +375,7 @@ async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
 
 #[tokio::test(start_paused = true)]
 async fn the_tasks_of_a_slow_engine_return_before_the_next_one_restarts() {
-    let site = Site::installed(TWO, &[]).await;
+    let site = Site::undrained(TWO, &[]).await;
     serve(&site, "web", "--mode global").await;
     site.hang_engine("w1").await;
     site.hang_engine("w2").await;
@@ -382,7 +388,7 @@ async fn the_tasks_of_a_slow_engine_return_before_the_next_one_restarts() {
 
 #[tokio::test(start_paused = true)]
 async fn the_tasks_of_a_slow_manager_must_return() {
-    let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
+    let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
     create(
         &site,
         "web",

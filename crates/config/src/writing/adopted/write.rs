@@ -15,7 +15,7 @@ use crate::text::shown::visible;
 use crate::text::yaml_out::Tree;
 use crate::writing::effective::escaped;
 use crate::writing::lines::Lines;
-use crate::writing::starter::write::{administrator, update};
+use crate::writing::starter::write::administrator;
 
 /// The keys of a host that have defaults, in the order of the document.
 const KEYS: [&str; 4] = ["ssh", "mcrConfig", "environment", "labels"];
@@ -45,7 +45,6 @@ pub(super) fn document(adopted: &Adopted, variables: &[Variable]) -> String {
     lines.line(0, "spec:");
     hosts(&mut lines, &adopted.hosts);
     products(&mut lines, adopted);
-    update(&mut lines);
     lines.into_text()
 }
 

@@ -48,7 +48,6 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
         lines.value(4, "version", DEFAULT_MSR);
         lines.line(4, "replicaIDs: sequential");
     }
-    update(&mut lines);
     lines.into_text()
 }
 
@@ -247,11 +246,4 @@ pub(in crate::writing) fn administrator(lines: &mut Lines, name: Option<&str>) {
         lines.line(4, "# adminUsername: admin");
         lines.line(4, &format!("# adminPassword: ${{{PASSWORD_VARIABLE}}}"));
     }
-}
-
-/// Adds `spec.update`. New files drain for every restart; the default is kept for existing ones.
-pub(in crate::writing) fn update(lines: &mut Lines) {
-    lines.line(2, "update:");
-    lines.comment(4, "Also drain workers before a restart with new settings.");
-    lines.line(4, "drain: always");
 }

@@ -52,6 +52,9 @@ rm -rf -- "$dir""#;
 /// The exit status of [`Updates::look`] if a repository does not answer.
 pub const REFRESH_FAILED: u32 = 20;
 
+/// The directory of the latest install. It has `pid`, and `status` once the install has ended.
+pub const JOB: &str = "/run/launchpad-patch/job";
+
 /// The output of the latest install, until the host reboots.
 pub const LOG: &str = "/run/launchpad-patch/job/log";
 

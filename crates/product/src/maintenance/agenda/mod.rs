@@ -18,7 +18,7 @@ use phase::{Domain as _, FirstPlan, HostId};
 
 use self::labels::{Pending, Rolls, Stage};
 use crate::baseline;
-use crate::facts::{Availability, Facts, LABEL_DRAINED, Node, NodeState};
+use crate::facts::{Availability, Facts, LABEL_DRAINED, LABEL_PAUSED, Node, NodeState};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::maintenance::patch;
@@ -37,7 +37,7 @@ pub(crate) struct Turn {
     pub(crate) work: Work,
     /// Set if an earlier run has stopped in the middle of this host's turn.
     pub(crate) interruption: Option<Interruption>,
-    /// Whether an earlier run has drained the node, and only a successful turn returns it.
+    /// Whether an earlier run has drained or paused the node, and only a successful turn returns it.
     pub(crate) is_drained: bool,
     pub(crate) is_first: bool,
 }
@@ -184,7 +184,10 @@ fn interruption(node: &Node, pending: Option<&Pending>) -> Option<Interruption> 
 }
 
 fn is_drained(node: &Node) -> bool {
-    node.labels.contains_key(LABEL_DRAINED) && node.availability == Availability::Drain
+    let is_paused =
+        node.availability == Availability::Pause && node.labels.contains_key(LABEL_PAUSED);
+    node.labels.contains_key(LABEL_DRAINED)
+        && (node.availability == Availability::Drain || is_paused)
 }
 
 fn needs_repair(hosts: &Hosts, id: HostId, turn: &Turn) -> bool {

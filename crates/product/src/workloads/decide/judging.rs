@@ -102,8 +102,13 @@ impl Ledger {
             .and_then(|now| now.spec.as_ref())
             .zip(self.listed.get(node.as_ref()))
             .is_some_and(|(spec, listed)| spec.excludes(node.as_ref(), listed));
+        // No replica can ever show that such a failure is over.
+        let forgotten = (is_excluded && entry.relapse.is_some()).then(|| Entry {
+            relapse: None,
+            ..entry.clone()
+        });
         let case = Case {
-            entry,
+            entry: forgotten.as_ref().unwrap_or(entry),
             node_ref: &node_entry.node_ref,
             baseline: &baseline.unwrap_or_default(),
             others: others.collect(),

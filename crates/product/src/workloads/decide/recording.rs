@@ -265,6 +265,11 @@ impl Ledger {
         }
     }
 
+    /// Returns whether a node is down or drained, by this run or an earlier one.
+    pub(crate) fn is_away(&self, node: &NodeId) -> bool {
+        self.statuses.is_away(node)
+    }
+
     pub(crate) fn is_in_downtime(&self, node: &NodeId) -> bool {
         self.statuses.downtime(node).is_some()
     }

@@ -8,6 +8,8 @@ use crate::workloads::text::MAKE_ROOM;
 pub(super) enum Class {
     /// A notice: the workload is down for a time.
     Outage,
+    /// A notice: launchpad edits the service for a time.
+    Pin,
     /// A notice: the forecast is incomplete.
     Unknown,
     Warning(CheckId),
@@ -32,7 +34,7 @@ macro_rules! causes {
 
         impl Cause {
             pub(super) fn text(self) -> Text {
-                use Class::{Outage, Unknown, Warning};
+                use Class::{Outage, Pin, Unknown, Warning};
                 match self {
                     $(Self::$cause => Text { name: $name, class: $class, problem: $problem, remedy: $remedy },)*
                 }
@@ -78,9 +80,6 @@ causes! {
     LeftBehind "plain-container" Warning(CheckId::WillNotReturn),
         "plain containers do not move, and leave the cluster with their node"
         "start those that you need on another host first, with their data";
-    OnFailure "restart-on-failure" Warning(CheckId::MayNotReturn),
-        "without a drain, tasks with the restart condition `on-failure` do not return if they exit with 0"
-        "let one-time tasks complete; for others, run `docker service update --restart-condition any NAME` first. For workers, `spec.update.drain: always` also avoids this";
     LastReplica "last-replica" Warning(CheckId::MayNotReturn),
         "the last ready replicas of workloads whose other replicas fail are stopped, and may fail, too"
         "repair them first; for a service, see `docker service ps --no-trunc NAME`";
@@ -97,7 +96,7 @@ causes! {
         "replicas can move to another node, and start there without the data of their local volumes"
         "give the nodes that have the data a label, and keep the replicas there with `docker service update --constraint-add node.labels.LABEL==VALUE --replicas-max-per-node N NAME`, where N is their present number on each node";
     RemovedVolume "local-volume" Warning(CheckId::LocalVolume),
-        "tasks leave a removed node, and start on another without the data of their local volumes"
+        "tasks have to leave their node, and start on another without the data of their local volumes"
         "stop each service, and copy its volumes to a node that stays; then pin the service to that node, and start it";
     EmptyDir "empty-dir" Warning(CheckId::EmptyDir),
         "evicted pods lose the data of their `emptyDir` volumes"
@@ -114,12 +113,15 @@ causes! {
     UnownedPod "unowned-pod" Warning(CheckId::RunningJob),
         "one-time pods without a controller are interrupted if their engine stops, and may never run again"
         "let them complete first";
-    StaysStopped "no-restart-policy" Outage,
-        "plain containers without a restart policy stay stopped after their engine restarts"
-        "run `docker update --restart unless-stopped NAME` on their host first";
-    MayStayStopped "container-on-failure" Outage,
-        "plain containers with the restart policy `on-failure` stay stopped if they exit with 0 when their engine stops"
-        "run `docker update --restart unless-stopped NAME` on their host first";
+    StartedAgain "no-restart-policy" Outage,
+        "plain containers without a restart policy stop with their engine, and are then started again"
+        "";
+    RemovesItself "container-job" Outage,
+        "plain containers with `--rm` end for good when their engine stops"
+        "let them complete first";
+    KeptWithData "local-storage" Pin,
+        "services are kept on the node that has their data, by a temporary constraint that replaces their rollback target"
+        "give each a constraint of your own, with `docker service update --constraint-add node.hostname==NODE NAME`";
     OneReplica "one-replica" Outage,
         "workloads with one replica are down while that replica moves"
         "add a replica";
@@ -130,7 +132,7 @@ causes! {
         "workloads with one replica and a volume are down while that replica moves"
         "";
     PinnedWithData "pinned" Outage,
-        "workloads that are pinned to the node of their volume are down while it is drained"
+        "workloads that are pinned to the node of their data are down while it is drained"
         "";
     Gathered "gathered" Outage,
         "services whose replicas are all on one node are down while they move"
@@ -148,7 +150,7 @@ causes! {
         "workloads that run on only one node are down while its engine restarts"
         "run a replica on another node";
     UndrainedWithData "one-node" Outage,
-        "workloads that run only on the node of their volume are down while its engine restarts"
+        "workloads that run only on the node of their data are down while its engine restarts"
         "";
     Incomplete "incomplete" Outage,
         "workloads that already lack replicas are down if no other replica becomes ready"

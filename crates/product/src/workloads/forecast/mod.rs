@@ -1,18 +1,18 @@
 //! Names in the plan what its steps may do to workloads, grouped by cause.
 
 mod cause;
+mod containers;
 mod left_behind;
 mod pods;
 mod services;
-mod stays_stopped;
 mod unfinished;
-mod volumes;
+pub(crate) mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use phase::plan::Risk;
-use phase::{Context, Effect, Failure, HostId, PlanReport, PlannedStep};
+use phase::{Context, Effect, Failure, HostId, Loss, LossKind, PlanReport, PlannedStep};
 use tokio::time::Instant;
 
 use self::cause::{Cause, Class};
@@ -21,14 +21,14 @@ use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::{ClusterDomain, Hosts, Run, lock};
 use crate::swarm::node::Node;
-use crate::swarm::unlisted_nodes::both_names;
+use crate::swarm::unlisted_nodes::{both_names, host_of};
 use crate::workloads::decide::disruption::{Interruption, Outage, PlannedDisruption};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::ids::{NodeId, WorkloadKey};
 use crate::workloads::model::{Pattern, Workload, Workloads};
-use crate::workloads::read::{self, services::Detail};
 use crate::workloads::text::list;
 use crate::workloads::wait::state::{State, warn_unknown};
+use crate::workloads::{bystanders, read};
 
 /// How many of the last nodes that can run a workload are noted as its safe places. Hosts rarely leave their
 /// order, so the others have been changed by the time that these have.
@@ -51,6 +51,8 @@ struct Forecast {
     stops_workload: bool,
     /// The names of the services whose replicas the swarm could then place on one node.
     can_gather: BTreeMap<WorkloadKey, String>,
+    /// The data that services leave behind, with the id of its node.
+    abandoned_data: Vec<(String, String)>,
 }
 
 /// Adds the risks to `plan`, with their notices and warnings. `kubernetes` is the client of its drains.
@@ -103,12 +105,13 @@ pub(crate) async fn announce(
         .map(|(node, how)| (NodeId::new(&node.id), *how))
         .collect();
 
-    match read::services::read(cx, leader, Detail::Specs).await {
+    match withheld::take_services(cx, leader, hosts, plan).await {
         Ok(mut found) => {
-            volumes::mark_shared(cx, &hosts.cluster.nodes, &mut found).await;
-            state.observer.specify(&mut found);
+            state
+                .ledger()
+                .observe(&mut found.workloads, None, Instant::now());
+            bystanders::note(&cx.run, &state, &found.workloads);
             let mut ledger = state.ledger();
-            ledger.observe(&mut found.workloads, None, Instant::now());
             ledger.drop_needless_doubts(&found.workloads, &cx.run);
             services::add(
                 &mut forecast,
@@ -127,9 +130,10 @@ pub(crate) async fn announce(
     forecast.disruption.knows_pods = knows_pods.unwrap_or(false);
     let unknown = Box::pin(left_behind::add(cx, hosts, &nodes, &mut forecast)).await;
     plan.steps[first].notices.extend(unknown);
-    let unknown = Box::pin(stays_stopped::add(cx, hosts, plan, &mut forecast)).await;
+    let unknown = Box::pin(containers::add(cx, hosts, plan, &mut forecast)).await;
     plan.steps[first].notices.extend(unknown);
     forecast.add_gathering();
+    forecast.declare_losses(hosts, plan);
     forecast.disruption.changes = unfinished::changes(plan);
     unfinished::spare_last_nodes(cx, &forecast.disruption, &forecast.left_drained, &nodes)?;
     state.ledger().set_disruption(forecast.disruption);
@@ -208,6 +212,7 @@ fn present(
     let (text, run) = (cause.text(), &cx.run);
     let (id, title) = match text.class {
         Class::Outage => ("outage", Some("Outage")),
+        Class::Pin => ("pin", Some("Pin")),
         Class::Unknown => ("unknown", Some("Unknown")),
         // `--fail-on-warning` must not refuse the saved plan of an earlier release for these.
         Class::Warning(check) if cause.is_recent() && !run.inputs.newer_warnings.is_empty() => {
@@ -324,6 +329,24 @@ impl Forecast {
                 !names.is_empty()
             });
             self.add(Cause::Ignored, &workload.name, None);
+        }
+    }
+
+    /// Adds the data that services leave behind to the losses of the steps that cause that.
+    fn declare_losses(&mut self, hosts: &Hosts, plan: &mut PlanReport) {
+        for (node, what) in std::mem::take(&mut self.abandoned_data) {
+            let host = host_of(hosts, &node).map(|host| hosts.run.name(host));
+            let is_cause = |step: &&mut PlannedStep| {
+                step.node() == Some(node.as_str())
+                    || step.has(Effect::Promotes) && host == Some(step.host.as_str())
+            };
+            if let Some(step) = plan.steps.iter_mut().rfind(is_cause) {
+                step.losses.push(Loss {
+                    kind: LossKind::Data,
+                    what,
+                    covers: Vec::new(),
+                });
+            }
         }
     }
 

@@ -9,6 +9,8 @@ use super::cause::Cause;
 use super::{Forecast, Interruptions};
 use crate::facts::{Availability, Facts, Node, NodePlatform, NodeRole, NodeState};
 use crate::run::Hosts;
+use crate::workloads::data::survey;
+use crate::workloads::data::tie::{Protection, Tie};
 use crate::workloads::decide::disruption::{Interruption, Outage};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::ids::{NodeId, WorkloadKey};
@@ -42,6 +44,7 @@ struct Prospect<'a> {
     stopped: Ids<'a>,
     /// The nodes that may have one of its tasks during the run.
     holders: Ids<'a>,
+    tie: Option<Tie>,
 }
 
 pub(super) fn add(
@@ -79,11 +82,12 @@ pub(super) fn add(
         let Some(spec) = service.spec.as_deref() else {
             continue;
         };
-        let prospect = Prospect::of(id, service, spec, &swarm);
+        let prospect = Prospect::of(id, service, spec, &swarm, survey::tie(&hosts.run, service));
         if service.kind == Kind::Job {
             prospect.add_job(forecast);
             continue;
         }
+        prospect.add_storage(forecast, ledger);
         forecast.note_placement(
             &hosts.run,
             service,
@@ -130,15 +134,12 @@ pub(super) fn add(
         {
             forecast.disruption.limits.insert(id.clone(), room);
         }
-        if !service.is_vendor && prospect.can_end_cleanly() {
-            forecast.add(Cause::OnFailure, &service.name, None);
-        }
     }
 }
 
 /// Returns the nodes of the swarm after the joins, role changes and removals of a plan. A node that
 /// has no id yet is listed under the name of its host.
-fn planned_nodes(hosts: &Hosts, plan: &PlanReport) -> Nodes {
+pub(super) fn planned_nodes(hosts: &Hosts, plan: &PlanReport) -> Nodes {
     let (run, mut nodes) = (&hosts.run, hosts.cluster.nodes.clone());
     let removals = plan.steps.iter().filter(|step| {
         let mut kinds = step.losses.iter().map(|loss| loss.kind);
@@ -197,6 +198,7 @@ impl<'a> Prospect<'a> {
         service: &'a Workload,
         spec: &'a ServiceSpec,
         swarm: &'a Swarm<'a>,
+        tie: Option<Tie>,
     ) -> Self {
         let eligible = Ids::from_iter(spec.eligible(&swarm.planned));
         let leaves = |node: &&String| {
@@ -219,6 +221,7 @@ impl<'a> Prospect<'a> {
             eligible,
             stopped,
             holders,
+            tie,
         }
     }
 
@@ -229,6 +232,39 @@ impl<'a> Prospect<'a> {
                 false => Cause::BlockingJob,
             };
             forecast.add(cause, &self.service.name, None);
+        }
+    }
+
+    /// Announces its pin, or that it leaves its data behind.
+    fn add_storage(&self, forecast: &mut Forecast, ledger: &Ledger) {
+        let Self {
+            service,
+            spec,
+            swarm,
+            ..
+        } = self;
+        let Some(tie) = &self.tie else {
+            return;
+        };
+        for home in survey::homes(service) {
+            let node = NodeId::new(home);
+            let place = format!("{} on {}", tie.describe(), ledger.name(&node));
+            let home = home.to_owned();
+            let planned = swarm.planned.get(&home);
+            let is_displaced = swarm.changes_role(&home) && !self.eligible.contains(&home);
+            if planned.is_none() || is_displaced {
+                let what = format!("the data of the service `{}` ({place})", service.name);
+                forecast.abandoned_data.push((home, what));
+                if !self.eligible.is_empty() {
+                    forecast.add(Cause::RemovedVolume, &service.name, Some(tie.describe()));
+                }
+            } else if spec.home.as_ref() == Some(&home)
+                && [&swarm.drained, &swarm.restarted, &swarm.commanded]
+                    .iter()
+                    .any(|nodes| nodes.contains(&home))
+            {
+                forecast.add(Cause::KeptWithData, &service.name, Some(place));
+            }
         }
     }
 
@@ -353,7 +389,12 @@ impl<'a> Prospect<'a> {
             forecast.add(cause, name, None);
         }
         let volumes = spec.local_volumes();
-        if is_replicated && volumes.iter().any(|volume| self.can_leave(volume)) {
+        let is_kept = self
+            .tie
+            .as_ref()
+            .is_some_and(|tie| !matches!(tie.protection, Protection::Impossible(_)));
+        let may_leave = !is_kept && volumes.iter().any(|volume| self.can_leave(volume));
+        if is_replicated && may_leave {
             let cause = if self.loses_node() {
                 Cause::RemovedVolume
             } else if service.ready.len() > 1 {
@@ -392,18 +433,6 @@ impl<'a> Prospect<'a> {
         self.stopped
             .iter()
             .any(|node| !self.swarm.planned.contains_key(*node))
-    }
-
-    /// Returns whether a task may exit with 0 without a drain, and then not be replaced.
-    fn can_end_cleanly(&self) -> bool {
-        let Swarm {
-            restarted,
-            commanded,
-            ..
-        } = self.swarm;
-        let is_exposed = |node| restarted.contains(node) || commanded.contains(node);
-        self.spec.restart_policy().condition == Condition::OnFailure
-            && self.service.ready.keys().any(is_exposed)
     }
 
     /// Returns how many tasks can run after the plan, if that is too few.

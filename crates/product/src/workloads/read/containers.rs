@@ -1,5 +1,6 @@
 //! Reads the containers of a host.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use phase::{Context, Failure, HostId};
@@ -155,6 +156,55 @@ pub(crate) async fn policies(
     Ok(all.into_iter().zip(policies).collect())
 }
 
+/// Returns the running containers of a host, and the operator's own among them with their policies.
+pub(crate) async fn running_with_policies(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<(Vec<Container>, Vec<(Container, Policy)>), Failure> {
+    let attempt = || async {
+        let mut running = list(cx, host).await?;
+        running.retain(Container::runs);
+        let own = running.iter().filter(|it| !it.origin.is_vendor());
+        let policies = policies(cx, host, own.cloned().collect()).await?;
+        Ok::<_, Failure>((running, policies))
+    };
+    // A container with `--rm` can disappear between the two queries.
+    match attempt().await {
+        Err(failure) if failure.command.is_some() => attempt().await,
+        result => result,
+    }
+}
+
+/// Returns the names of the volumes of a host.
+pub(crate) async fn volumes(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+) -> Result<BTreeSet<String>, Failure> {
+    let command = Command::read("docker").args(["volume", "ls", "--quiet"]);
+    let names = docker(cx, host, "list the volumes", command).await?;
+    Ok(names.lines().map(str::to_owned).collect())
+}
+
+/// Stops the containers of tasks, which do not have the grace period of their service.
+pub(crate) async fn stop(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+    containers: &[Container],
+    grace_period: Duration,
+) -> Result<(), Failure> {
+    let seconds = grace_period.as_millis().div_ceil(1000).to_string();
+    let command = Command::change("docker")
+        .args(["stop", "-t", &seconds])
+        .args(containers.iter().map(|container| &container.id))
+        .title("stop tasks")
+        .timeout(grace_period.saturating_add(Duration::from_secs(60)))
+        .docker();
+    let stopped = cx.run.host(host)?.run(command).await;
+    stopped
+        .map(drop)
+        .map_err(|error| explain("cannot stop tasks", &error))
+}
+
 /// Returns all containers of a host.
 pub(crate) async fn list(
     cx: &Context<ClusterDomain>,
@@ -210,14 +260,14 @@ impl Policy {
         matches!(self.name.as_str(), "always" | "unless-stopped")
     }
 
-    /// Such a container stays stopped if it handles the signal of its engine, and exits with 0.
+    /// Returns whether the engine may not start it again. With `on-failure`, that happens if it
+    /// handles the signal of its engine, and exits with 0.
     pub(crate) fn may_stay_stopped(&self) -> bool {
-        self.name == "on-failure"
+        !self.always_restarts() && !self.removes_itself
     }
 
-    pub(crate) fn stays_stopped(&self) -> bool {
-        // A client of the API can leave the name empty.
-        matches!(self.name.as_str(), "no" | "") && !self.removes_itself
+    pub(crate) fn removes_itself(&self) -> bool {
+        self.removes_itself
     }
 }
 
@@ -308,6 +358,14 @@ impl Container {
 
     pub(crate) fn runs(&self) -> bool {
         self.state() >= State::Unready
+    }
+
+    pub(crate) fn has_completed(&self) -> bool {
+        self.status.starts_with("Exited (0)")
+    }
+
+    pub(crate) fn short_id(&self) -> &str {
+        self.id.get(..12).unwrap_or(&self.id)
     }
 
     /// Returns the id of its task, or else its own.

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::containers;
 use crate::run::ClusterDomain;
 use crate::run::failure::explain;
+use crate::workloads::service_spec::is_network_file_system;
 
 const READ_MOUNTS: &str = include_str!("read_mounts.sh");
 
@@ -56,12 +57,25 @@ impl Running {
     }
 }
 
+/// What the source of a bind mount is on a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PathKind {
+    Absent,
+    /// A directory or a file that only this host can see, and that outlasts a reboot.
+    Local,
+    Other,
+}
+
 /// The file systems of a host, and some of its paths.
 #[derive(Default)]
 pub(crate) struct MountTable {
     /// The paths of the query, in its order, with symbolic links resolved.
     pub(super) paths: Vec<String>,
+    /// The type of each of them, as the script prints it.
+    types: Vec<String>,
     fstab: Paths,
+    /// The mount points of network file systems.
+    remote: Paths,
     /// The mount points, without automounts that have not succeeded.
     pub(crate) mounted: Paths,
 }
@@ -92,16 +106,34 @@ impl MountTable {
         for (tag, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
             match (tag, Vec::from_iter(rest.split(' ')).as_slice()) {
                 ("path", _) => table.paths.push(rest.to_owned()),
+                ("type", _) => table.types.push(rest.to_owned()),
                 ("fstab", [source, point]) if !source.starts_with('#') => {
                     table.fstab.insert(unescape(point.trim_end_matches('/')));
                 }
                 ("mount", [_, point, kind, ..]) if *kind != "autofs" => {
                     table.mounted.insert(unescape(point));
+                    if is_network_file_system(kind) {
+                        table.remote.insert(unescape(point));
+                    }
                 }
                 _ => {}
             }
         }
         table.mounted.contains("/").then_some(table)
+    }
+
+    /// Returns the kind of each path of the query, or `None` if its file system does not answer.
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = Option<PathKind>> {
+        self.paths.iter().zip(&self.types).map(|(path, kind)| {
+            let around = self.mounted.iter().rfind(|point| is_within(path, point));
+            let is_remote = around.is_some_and(|point| self.remote.contains(point));
+            match kind.as_str() {
+                "data" if may_hold_data(path) && !is_remote => Some(PathKind::Local),
+                "data" | "special" => Some(PathKind::Other),
+                "absent" => Some(PathKind::Absent),
+                _ => None,
+            }
+        })
     }
 
     /// Returns the mount points of the file systems that the paths give access to.
@@ -217,6 +249,22 @@ mount tmpfs /k/pods/1/volumes/kubernetes.io~secret/a tmpfs rw 0 0";
             let table = MountTable::parse(&format!("path {path}\n{TABLE}")).unwrap();
 
             assert_eq!(Vec::from_iter(table.used()), expected.as_slice(), "{path}");
+        }
+    }
+
+    #[test]
+    fn only_lasting_files_on_a_local_file_system_are_local() {
+        for (path, kind, expected) in [
+            ("/srv/usb/db", "data", Some(PathKind::Local)),
+            ("/srv/media/db", "data", Some(PathKind::Other)),
+            ("/run/app", "data", Some(PathKind::Other)),
+            ("/srv/app.sock", "special", Some(PathKind::Other)),
+            ("/srv/db", "absent", Some(PathKind::Absent)),
+            ("/srv/media/db", "unknown", None),
+        ] {
+            let table = MountTable::parse(&format!("type {kind}\npath {path}\n{TABLE}")).unwrap();
+
+            assert_eq!(table.kinds().next(), Some(expected), "{path}");
         }
     }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use phase::{Context, Failure, HostId};
 use tokio::sync::MutexGuard;
+use tokio::time::Instant;
 
 use super::pods;
 use super::services::{self, Detail, Services, Specifications};
@@ -38,6 +39,8 @@ pub(crate) struct Sources {
 pub(crate) struct Snapshot {
     started: u64,
     pub(crate) services: Services,
+    /// When the query for the services began. `None` if they were not read.
+    pub(crate) services_read: Option<Instant>,
     pub(crate) pods: Workloads,
     pub(crate) failures: BTreeMap<Source, Failure>,
 }
@@ -68,6 +71,15 @@ impl Observer {
         found.specify(&mut lock(&self.specifications))
     }
 
+    /// Sets [`ServiceSpec::home`](crate::workloads::service_spec::ServiceSpec::home) for later snapshots.
+    pub(crate) fn hold(&self, service: &str, home: Option<&str>) {
+        if let Some(spec) = lock(&self.specifications).get_mut(service)
+            && spec.home.as_deref() != home
+        {
+            Arc::make_mut(spec).home = home.map(str::to_owned);
+        }
+    }
+
     /// Returns the specifications of all services that the run has seen.
     pub(crate) fn specifications(&self) -> Specifications {
         lock(&self.specifications).clone()
@@ -88,8 +100,12 @@ impl Observer {
         };
         let (sources, known) = self.wanted();
         if let Some(manager) = sources.swarm {
+            let began = Instant::now();
             match self.services(cx, manager).await {
-                Ok(services) => snapshot.services = services,
+                Ok(services) => {
+                    snapshot.services = services;
+                    snapshot.services_read = Some(began);
+                }
                 Err(failure) => snapshot.failures.extend([(Source::Swarm, failure)]),
             }
         }

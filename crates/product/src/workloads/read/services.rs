@@ -1,6 +1,6 @@
 //! Reads the services of the swarm. A task with a health check is running only once it is healthy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ use crate::run::retry::retry;
 use crate::tool::origin::Origin;
 use crate::workloads::ids::NodeId;
 use crate::workloads::model::{Kind, Presence, Slot, Workload, Workloads};
-use crate::workloads::service_spec::ServiceSpec;
+use crate::workloads::service_spec::{SHORT_ID, ServiceSpec};
 
 const SCRIPT: &str = include_str!("read_services.sh");
 
 const TITLE: &str = "read the services";
 const FAILED: &str = "cannot read the services of the swarm";
 
-/// The length of an id in `docker service ls`.
-const SHORT_ID: usize = 12;
+/// How long a task must have run to count as more than one attempt of a crash loop.
+pub(crate) const SERVING_AGE: Duration = Duration::from_secs(5);
 
 /// The specifications of services, by their ids.
 pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
@@ -50,6 +50,10 @@ pub(crate) struct Services {
     pub(crate) running: BTreeMap<String, usize>,
     /// The node of each task that was last reported as running, by the id of its service.
     pub(crate) running_on: BTreeMap<String, Vec<String>>,
+    /// The ids of the services with a task that runs, and has not just started.
+    pub(crate) serving: BTreeSet<String>,
+    /// The id and the node of each task whose container may have run, by the id of its service.
+    started: BTreeMap<String, Vec<(String, String)>>,
     /// The services by their ids, until all lines are parsed.
     listed: BTreeMap<String, Workload>,
     /// The ended tasks in each slot, as far as the swarm keeps them.
@@ -98,10 +102,29 @@ impl Services {
             .unwrap_or(Presence::InService)
     }
 
+    /// Returns the id and the node of each task of a service that has run on another node than `node`.
+    pub(crate) fn tasks_elsewhere<'a>(
+        &'a self,
+        service: &str,
+        node: &'a str,
+    ) -> impl Iterator<Item = &'a (String, String)> {
+        let tasks = self.started.get(service).into_iter().flatten();
+        tasks.filter(move |(_, other)| other != node && !other.is_empty())
+    }
+
     /// Moves the specifications to `known`, and gives each service its own. Returns whether all have one.
     pub(crate) fn specify(&mut self, known: &mut Specifications) -> bool {
         let new = std::mem::take(&mut self.specs).into_iter();
-        known.extend(new.map(|(id, spec)| (id, Arc::new(spec))));
+        for (id, mut spec) in new {
+            // The managers do not know what the run has found out about its storage.
+            if let Some(earlier) = known.get(&id) {
+                spec.home.clone_from(&earlier.home);
+                if spec.shared_volumes.is_empty() {
+                    spec.shared_volumes.clone_from(&earlier.shared_volumes);
+                }
+            }
+            known.insert(id, Arc::new(spec));
+        }
         for service in self.workloads.values_mut() {
             service.spec = known.get(&service.id).cloned();
             service.has_health_check = service
@@ -156,10 +179,22 @@ impl Services {
     /// Parses a line, which has words and may end with a JSON value.
     fn add(&mut self, words: &str, json: &str) -> Option<()> {
         let words: Vec<&str> = words.split(' ').collect();
-        if let ["task", _, slot, node, _, "Running", ..] = *words {
+        if let ["task", id, slot, node, desired, state, ref age @ ..] = *words {
             let service = slot.get(..SHORT_ID)?.to_owned();
-            let nodes = self.running_on.entry(service).or_default();
-            nodes.push(node.to_owned());
+            if state == "Running" {
+                let nodes = self.running_on.entry(service.clone()).or_default();
+                nodes.push(node.to_owned());
+                if desired == "Running" && parse_age(age).is_none_or(|age| age >= SERVING_AGE) {
+                    self.serving.insert(service.clone());
+                }
+            }
+            if matches!(
+                state,
+                "Starting" | "Running" | "Complete" | "Failed" | "Shutdown"
+            ) {
+                let tasks = self.started.entry(service).or_default();
+                tasks.push((id.to_owned(), node.to_owned()));
+            }
         }
         match *words {
             ["service", id, name, _, "job", count, ..] => {
@@ -211,8 +246,8 @@ impl Services {
                 });
             }
             ["rules", ""] => {
-                let spec: ServiceSpec = serde_json::from_str(json).ok()?;
-                self.specs.insert(spec.id.get(..SHORT_ID)?.to_owned(), spec);
+                let spec = ServiceSpec::parse(json)?;
+                self.specs.insert(spec.short_id().to_owned(), spec);
             }
             ["node", id, state, _, name, ..] => {
                 let presence = if state == "Ready" {

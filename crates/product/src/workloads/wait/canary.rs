@@ -1,14 +1,12 @@
 //! Pauses a node, and moves one replica of each service that its drain would otherwise stop entirely.
 
 use phase::{Context, Failure, HostId};
-use rig::Command;
 
 use super::moves::MoveWait;
 use super::recovery;
-use super::state::{READ_TIMEOUT, State};
+use super::state::State;
 use crate::check_id::CheckId;
 use crate::run::ClusterDomain;
-use crate::run::failure::explain;
 use crate::run::retry::retry;
 use crate::swarm::node::Node;
 use crate::swarm::node_changes::Change;
@@ -86,20 +84,10 @@ async fn stop(
     if running.is_empty() {
         return Ok(());
     }
-    // The container of a task does not have the grace period of its service.
     let grace = tasks
         .values()
         .filter_map(|service| Some(service.spec.as_ref()?.stop_grace_period()))
         .max()
         .unwrap_or_default();
-    let command = Command::change("docker")
-        .args(["stop", "-t", &grace.as_secs().to_string()])
-        .args(running.iter().map(|one| &one.id))
-        .title("stop one replica")
-        .timeout(grace.saturating_add(READ_TIMEOUT))
-        .docker();
-    let stopped = cx.run.host(host)?.run(command).await;
-    stopped
-        .map(drop)
-        .map_err(|error| explain("cannot stop one replica", &error))
+    containers::stop(cx, host, &running, grace).await
 }

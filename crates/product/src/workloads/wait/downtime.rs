@@ -16,8 +16,9 @@ use crate::check_id::CheckId;
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::retry::retry;
-use crate::run::{ClusterDomain, Hosts};
+use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::node::Node;
+use crate::swarm::unlisted_nodes::node_of;
 use crate::workloads::decide::admission::AdmissionScope;
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::{EntryId, NodeId};
@@ -51,6 +52,38 @@ enum Stage {
     Changed,
     /// The run began to stop before the workloads were back.
     CutShort,
+}
+
+/// The host of a turn that may stop its tasks and containers.
+#[derive(Clone)]
+pub(crate) struct Subject {
+    pub(crate) host: HostId,
+    pub(crate) node: NodeId,
+    pub(crate) interruption: Interruption,
+}
+
+impl Subject {
+    /// Returns `None` for other steps, including the removal of a node.
+    pub(crate) fn of(steps: &[AnyStep], hosts: &Hosts) -> Option<Self> {
+        let first = steps.iter().find(|step| interrupts(step))?;
+        let effects = steps.iter().flat_map(|step| step.effects.iter().copied());
+        let effects: Vec<Effect> = effects.collect();
+        let interruption = Interruption::of(&effects, first.target == Target::Host)?;
+        let node = node_of(hosts, first.host).unwrap_or(hosts.run.name(first.host));
+        let stops_tasks = !matches!(interruption, Interruption::Eviction | Interruption::Removal);
+        stops_tasks.then(|| Self {
+            host: first.host,
+            node: NodeId::new(node),
+            interruption,
+        })
+    }
+
+    /// Returns the manager that lists the services during the downtime. There is none if the node
+    /// goes down without them, which the admission has warned of.
+    pub(crate) fn manager(&self, run: &Run) -> Option<HostId> {
+        let state = run.cache::<State>();
+        state.session().sources.get(&self.node)?.swarm
+    }
 }
 
 /// Waits until `steps` can take their node down without an outage that the plan did not show.
@@ -126,11 +159,15 @@ impl Admission<ClusterDomain> for Downtime {
             self.request.state.ledger().begin_change(&self.request.id);
         }
         let is_change = changes_host || step.has(Effect::RestartsMke);
+        // The command of `roll` may have stopped the only manager, and the reboot is its repair.
+        let is_saved = self.stage == Stage::Changed
+            && hosts.cluster.leader == Some(step.host)
+            && !hosts[step.host].facts.engine_runs();
         if is_change {
             self.stage = Stage::Changed;
             self.request.state.ledger().mark_changed(&self.request.id);
         }
-        if is_change || step.has(Effect::Drains) {
+        if (is_change || step.has(Effect::Drains)) && !is_saved {
             self.save(cx).await?;
         }
         Ok(())
@@ -484,7 +521,8 @@ fn running(listed: &[Container]) -> BTreeSet<String> {
     running.map(|one| one.replica().to_owned()).collect()
 }
 
-fn interrupts(step: &AnyStep) -> bool {
+/// Returns whether a step stops or returns workloads.
+pub(crate) fn interrupts(step: &AnyStep) -> bool {
     let effects = [
         Effect::Drains,
         Effect::StopsEngine,

@@ -25,7 +25,7 @@ pub(crate) mod downtime;
 pub(crate) mod forced;
 pub(crate) mod moves;
 pub(crate) mod poller;
-mod recovery;
+pub(crate) mod recovery;
 pub(crate) mod start_containers;
 pub(crate) mod state;
 mod unproven;

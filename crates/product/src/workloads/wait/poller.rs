@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::{StreamExt as _, stream};
-use phase::{Context, Failure, Persistence};
-use tokio::sync::MutexGuard;
+use phase::{Context, Failure, HostId, Persistence};
+use tokio::sync::{MappedMutexGuard, MutexGuard};
 use tokio::time::Instant;
 
 use super::start_containers;
@@ -20,6 +20,7 @@ use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, NodeRef, Presence, Source, Workload, Workloads};
 use crate::workloads::read::containers::{self, Container};
 use crate::workloads::read::observer::{Snapshot, Sources, Watch};
+use crate::workloads::read::services::Services;
 use crate::workloads::read::{PARALLEL_READS, pods};
 
 /// The workloads to read, by the id of the node that has recorded them.
@@ -251,6 +252,30 @@ pub(super) async fn snapshot<'o>(
         }
     };
     watch.next(cx, annotate).await
+}
+
+/// Returns the services as of `since` or later. The latest snapshot serves if it is that recent. No
+/// other host decides anything while the result is held.
+pub(crate) async fn services_since<'s>(
+    cx: &Context<ClusterDomain>,
+    state: &'s State,
+    manager: HostId,
+    since: Instant,
+) -> Result<MappedMutexGuard<'s, Services>, Failure> {
+    let mut latest = state.observer.latest().await;
+    if latest.services_read.is_none_or(|read| read < since) {
+        drop(latest);
+        let sources = Sources {
+            swarm: Some(manager),
+            kubernetes: None,
+        };
+        let watch = state.observer.watch(sources, Workloads::new());
+        latest = snapshot(cx, state, &watch).await;
+    }
+    if let Some(failure) = latest.failures.get(&Source::Swarm) {
+        return Err(failure.clone());
+    }
+    Ok(MutexGuard::map(latest, |snapshot| &mut snapshot.services))
 }
 
 fn unavailable(reason: &str) -> Failure {

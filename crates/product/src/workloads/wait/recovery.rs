@@ -228,7 +228,7 @@ pub(super) fn describe(findings: &Findings) -> String {
 }
 
 /// Returns whether the run continues without any workload that does not return.
-pub(super) fn is_overridden(run: &Run) -> bool {
+pub(crate) fn is_overridden(run: &Run) -> bool {
     run.skips(CheckId::WorkloadDown)
         || !run.protects_workloads()
         || run.drain_policy() == DrainPolicy::Force

@@ -63,7 +63,7 @@ async fn start_when_attached(
 }
 
 /// Returns the engine's reason for a failure of [`start`].
-pub(super) fn refusal(failure: &Failure) -> String {
+pub(crate) fn refusal(failure: &Failure) -> String {
     let said = failure
         .command
         .as_ref()
@@ -92,7 +92,7 @@ pub(crate) async fn start_replica(
     Ok(())
 }
 
-pub(super) async fn start(
+pub(crate) async fn start(
     cx: &Context<ClusterDomain>,
     host: HostId,
     stopped: &[Container],

@@ -42,9 +42,9 @@ pub(crate) struct Session {
     /// The current label of each node that stores its record. The lock orders the updates.
     pub(super) labels: BTreeMap<NodeId, Arc<tokio::sync::Mutex<Option<String>>>>,
     /// The connections of the nodes that are down.
-    pub(super) sources: BTreeMap<NodeId, Sources>,
+    pub(crate) sources: BTreeMap<NodeId, Sources>,
     /// The nodes that this run has taken down.
-    pub(super) changed: BTreeSet<NodeId>,
+    pub(crate) changed: BTreeSet<NodeId>,
     /// The labels from which the records were loaded.
     loaded: Option<Vec<(String, String)>>,
     /// Whether the cluster must stay as it is, because another run holds the lock.
@@ -72,12 +72,21 @@ impl State {
             .is_none_or(|loaded| session.changed.is_empty() && *loaded != stored_labels(hosts))
     }
 
-    /// Reads the records from fresh facts. Sends no query unless one is damaged.
-    pub(crate) async fn load(&self, cx: &Context<ClusterDomain>, hosts: &Hosts) {
+    /// Returns the host of a node, if its engine has answered.
+    pub(crate) fn host_of(&self, node: &NodeId) -> Option<HostId> {
+        self.session().hosts.get(node).copied()
+    }
+
+    pub(crate) fn note_hosts(&self, hosts: &Hosts) {
         let running = hosts.facts().filter(|(_, facts)| facts.engine_runs());
         self.session().hosts = running
             .filter_map(|(host, facts)| Some((NodeId::new(facts.node_id()?), host)))
             .collect();
+    }
+
+    /// Reads the records from fresh facts. Sends no query unless one is damaged.
+    pub(crate) async fn load(&self, cx: &Context<ClusterDomain>, hosts: &Hosts) {
+        self.note_hosts(hosts);
         self.ledger().set_timeout(cx.run.drain_timeout());
         let (Some(leader), true) = (hosts.cluster.leader, cx.run.protects_workloads()) else {
             return;

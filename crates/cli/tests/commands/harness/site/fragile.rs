@@ -68,7 +68,7 @@ impl Fragile {
     pub(crate) async fn deploy_again(self, site: &Site) {
         let count = workers(site).len();
         let flags = format!(
-            "--detach --name fragile --label {SERVES} --mount type=bind,src=/etc,dst=/host {}",
+            "--detach --name fragile --label {SERVES} --mount type=bind,src=/etc,dst=/host,readonly {}",
             self.program()
         );
         if let Some(kind) = self.controller() {

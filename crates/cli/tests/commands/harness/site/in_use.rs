@@ -72,6 +72,16 @@ pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
     settle().await;
 }
 
+/// Starts a service with a local volume and no constraint, which needs longer to shut down than its
+/// engine allows, and a container without a restart policy.
+pub(crate) async fn start_database(fleet: &Fleet, manager: HostId) {
+    let script = "docker service create --detach --name store --constraint node.platform.os==linux \
+                  --mount type=volume,src=store,dst=/data --container-label fleet.shutdown=20 \
+                  --stop-grace-period 60s nginx && docker run --detach --name tool nginx";
+    assert_eq!(fleet.run_script(manager, script).await, 0);
+    settle().await;
+}
+
 /// Declares to the judge that these pods serve clients.
 pub(super) fn serving(mut workload: Workload) -> Workload {
     workload.labels.insert(SERVES.to_owned(), String::new());

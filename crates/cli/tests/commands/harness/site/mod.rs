@@ -53,6 +53,8 @@ pub(crate) struct Site {
     pub(crate) msr: &'static str,
     /// The keys of `spec.cluster`.
     pub(crate) cluster: &'static str,
+    /// Whether `apply` drains a node for a restart with new settings, as it does by default.
+    drains_always: bool,
     /// Text replacements to apply to the configuration.
     pub(crate) edits: Vec<(&'static str, &'static str)>,
 }
@@ -148,6 +150,7 @@ impl Site {
             mke: "3.8.8",
             msr: "2.9.27",
             cluster: "",
+            drains_always: true,
             edits: Vec::new(),
         }
     }
@@ -230,10 +233,25 @@ spec:
 ",
             hosts.join(", ")
         );
-        self.edits.iter().fold(text, |text, (old, new)| {
+        let text = self.edits.iter().fold(text, |text, (old, new)| {
             assert_has(&text, old);
             text.replace(old, new)
-        })
+        });
+        if self.drains_always {
+            text
+        } else if text.contains("update: {") {
+            text.replace("update: {", "update: {drain: upgrades, ")
+        } else {
+            text.replace("  mcr:", "  update: {drain: upgrades}\n  mcr:")
+        }
+    }
+
+    /// Like [`Site::installed`], but `apply` restarts engines with new settings without a drain.
+    pub(crate) async fn undrained(names: &[&'static str], spare: &[&'static str]) -> Self {
+        Self {
+            drains_always: false,
+            ..Self::installed(names, spare).await
+        }
     }
 
     pub(crate) fn id(&self, name: &str) -> HostId {

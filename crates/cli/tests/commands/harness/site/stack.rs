@@ -43,6 +43,8 @@ pub(crate) struct Stack {
 pub(crate) struct Database {
     pub(crate) worker: &'static str,
     pub(crate) is_pinned: bool,
+    /// Whether only its local volume ties it to the worker, and no constraint.
+    pub(crate) has_volume: bool,
     pub(crate) starts_in: Duration,
     /// Without one, it seems ready long before it answers.
     pub(crate) has_health_check: bool,
@@ -55,6 +57,7 @@ impl Stack {
             database: Database {
                 worker,
                 is_pinned: true,
+                has_volume: false,
                 starts_in: Duration::from_secs(35),
                 has_health_check: true,
             },
@@ -75,7 +78,9 @@ impl Stack {
         if database.has_health_check {
             flags += &health_check(database.starts_in);
         }
-        if database.is_pinned {
+        if database.has_volume {
+            flags += " --mount type=volume,src=data,dst=/data";
+        } else if database.is_pinned {
             flags += &format!(" --constraint node.hostname=={}", database.worker);
         }
         create(site, "db", &[database.worker], &format!("{flags} nginx")).await;
@@ -161,7 +166,7 @@ impl Stack {
 
     fn program(&self, name: &str, dependency: &str) -> String {
         let mut flags =
-            format!("--label {NEEDS}={dependency} --mount type=bind,src=/etc,dst=/host");
+            format!("--label {NEEDS}={dependency} --mount type=bind,src=/etc,dst=/host,readonly");
         if self.clients_are_slow {
             flags += &health_check(SLOW);
         }

@@ -174,7 +174,7 @@ async fn one_change_on_200_hosts_takes_fewer_than_15_lines() {
         let settings = format!("{{all: {{mcrConfig: {{log-opts: {{max-size: {size}}}}}}}}}");
         CONFIG.replace(
             "  mcr:",
-            &format!("{hosts}  hostDefaults: {settings}\n  mcr:"),
+            &format!("{hosts}  hostDefaults: {settings}\n  update: {{drain: upgrades}}\n  mcr:"),
         )
     };
     let installed = run(&fleet, &config("10m"), "apply").await;

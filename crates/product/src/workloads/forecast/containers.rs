@@ -1,15 +1,15 @@
-//! Names the plain containers that no restart policy starts again after the plan has stopped their engine.
+//! Names the plain containers that no restart policy brings back after the plan has stopped their engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
-use phase::{Context, Effect, Failure, HostId, PlanReport};
+use phase::{Context, Effect, PlanReport};
 
 use super::Forecast;
 use super::cause::Cause;
 use crate::run::{ClusterDomain, Hosts};
 use crate::workloads::read::PARALLEL_READS;
-use crate::workloads::read::containers::{self, Container, Policy};
+use crate::workloads::read::containers;
 use crate::workloads::text::list;
 
 /// Adds the containers to the forecast. Returns a notice if those of a host are unknown.
@@ -28,21 +28,24 @@ pub(super) async fn add(
         .facts()
         .filter(|(id, facts)| facts.engine_runs() && names.contains(cx.run.name(*id)));
     let ids = Vec::from_iter(running.map(|(id, _)| id));
-    let reads = Vec::from_iter(ids.iter().map(|id| read(cx, *id)));
+    let reads = Vec::from_iter(
+        ids.iter()
+            .map(|id| containers::running_with_policies(cx, *id)),
+    );
     let answers: Vec<_> = stream::iter(reads).buffered(PARALLEL_READS).collect().await;
 
     let mut places: BTreeMap<(Cause, String), Vec<&str>> = BTreeMap::new();
     let mut unread = Vec::new();
     for (id, answer) in ids.into_iter().zip(answers) {
         let host = cx.run.name(id);
-        let found = answer.unwrap_or_else(|failure| {
+        let found = answer.map(|(_, own)| own).unwrap_or_else(|failure| {
             unread.push(format!("{host} ({})", failure.message));
             Vec::new()
         });
         for (container, policy) in found {
             forecast.stops_workload |= policy.always_restarts();
-            let cause = policy.stays_stopped().then_some(Cause::StaysStopped);
-            let cause = cause.or(policy.may_stay_stopped().then_some(Cause::MayStayStopped));
+            let cause = policy.may_stay_stopped().then_some(Cause::StartedAgain);
+            let cause = cause.or(policy.removes_itself().then_some(Cause::RemovesItself));
             if let Some(cause) = cause.filter(|_| !cx.run.ignores_workload(&container.name)) {
                 places
                     .entry((cause, container.name))
@@ -56,26 +59,8 @@ pub(super) async fn add(
     }
     (!unread.is_empty()).then(|| {
         format!(
-            "Unknown: the plain containers on {}. Those without a restart policy stay stopped; \
-             see `docker ps` there.",
+            "Unknown: the plain containers on {}. See `docker ps` there.",
             list(unread.iter(), ", ")
         )
     })
-}
-
-/// Returns the user's running containers.
-async fn read(
-    cx: &Context<ClusterDomain>,
-    host: HostId,
-) -> Result<Vec<(Container, Policy)>, Failure> {
-    let attempt = || async {
-        let mut all = containers::list(cx, host).await?;
-        all.retain(|one| one.runs() && !one.is_of_msr());
-        containers::policies(cx, host, all).await
-    };
-    // A container with `--rm` can disappear between the two queries.
-    match attempt().await {
-        Err(failure) if failure.command.is_some() => attempt().await,
-        result => result,
-    }
 }

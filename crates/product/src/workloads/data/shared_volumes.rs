@@ -15,7 +15,7 @@ use crate::workloads::service_spec::{Nodes, is_local_driver};
 use crate::workloads::wait::state::State;
 
 /// Sets `shared_volumes` in the specifications. A volume stays local if one eligible node lacks it, or is not read.
-pub(super) async fn mark_shared(cx: &Context<ClusterDomain>, nodes: &Nodes, found: &mut Services) {
+pub(crate) async fn mark(cx: &Context<ClusterDomain>, nodes: &Nodes, found: &mut Services) {
     for spec in found.specs.values_mut() {
         spec.shared_volumes = spec
             .local_volumes()
@@ -67,17 +67,9 @@ async fn shared_on(
     node: &str,
     names: &BTreeSet<String>,
 ) -> Option<Vec<String>> {
-    let host = *cx
-        .run
-        .cache::<State>()
-        .session()
-        .hosts
-        .get(&NodeId::new(node))?;
-    let list = Command::read("docker").args(["volume", "ls", "--quiet"]);
-    let listed = containers::docker(cx, host, "list the volumes", list)
-        .await
-        .ok()?;
-    let present = Vec::from_iter(listed.lines().filter(|name| names.contains(*name)));
+    let host = cx.run.cache::<State>().host_of(&NodeId::new(node))?;
+    let listed = containers::volumes(cx, host).await.ok()?;
+    let present: Vec<&String> = listed.intersection(names).collect();
     if present.is_empty() {
         return Some(Vec::new());
     }

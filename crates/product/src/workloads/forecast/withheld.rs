@@ -1,0 +1,127 @@
+//! Leaves out the hosts whose turn would take a service away from its data.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use phase::{Context, Effect, Failure, HostId, PlanReport};
+
+use super::{interruptions, services};
+use crate::check_id::CheckId;
+use crate::run::{ClusterDomain, Hosts, Run};
+use crate::swarm::unlisted_nodes::host_of;
+use crate::workloads::data::tie::Protection;
+use crate::workloads::data::{shared_volumes, survey};
+use crate::workloads::decide::disruption::Interruption;
+use crate::workloads::read::observer::lock;
+use crate::workloads::read::services::{Detail, Services, read};
+use crate::workloads::wait::state::State;
+
+#[derive(Default)]
+struct Withheld {
+    /// The reason for each host.
+    hosts: BTreeMap<HostId, Failure>,
+    /// The services, until the forecast takes them.
+    services: Option<Result<Services, Failure>>,
+}
+
+fn with_withheld<T>(run: &Run, access: impl FnOnce(&mut Withheld) -> T) -> T {
+    access(&mut lock(&run.cache::<Mutex<Withheld>>()))
+}
+
+/// Lets the next plan begin with all hosts.
+pub(crate) fn reset(run: &Run) {
+    with_withheld(run, |withheld| *withheld = Withheld::default());
+}
+
+pub(crate) fn contains(run: &Run, host: HostId) -> bool {
+    with_withheld(run, |withheld| withheld.hosts.contains_key(&host))
+}
+
+/// Finds such hosts in a plan, and returns whether there are any.
+///
+/// # Errors
+///
+/// Fails if the plan makes no sense without them.
+pub(crate) async fn find(
+    cx: &Context<ClusterDomain>,
+    hosts: &Hosts,
+    plan: &PlanReport,
+) -> Result<bool, Failure> {
+    let mut nodes = interruptions(hosts, plan);
+    nodes.retain(|(_, how)| matches!(how, Interruption::Drain | Interruption::Restart));
+    let Some(leader) = hosts.cluster.leader else {
+        return Ok(false);
+    };
+    if nodes.is_empty() || cx.run.skips(CheckId::LocalVolume) {
+        return Ok(false);
+    }
+    let found = take_services(cx, leader, hosts, plan).await;
+    let mut refusals = BTreeMap::new();
+    for service in found.iter().flat_map(|found| found.workloads.values()) {
+        let Some(tie) = survey::tie(&cx.run, service) else {
+            continue;
+        };
+        let Protection::Impossible(obstacle) = tie.protection else {
+            continue;
+        };
+        let homes = survey::homes(service);
+        for (node, _) in nodes
+            .iter()
+            .filter(|(node, _)| homes.contains(node.id.as_str()))
+        {
+            let refusal = tie.refusal(obstacle, &service.name, &node.hostname);
+            refusals.extend(host_of(hosts, &node.id).map(|host| (host, refusal)));
+        }
+    }
+    with_withheld(&cx.run, |withheld| {
+        withheld.services = Some(found);
+        withheld.hosts.clone_from(&refusals);
+    });
+
+    let is_left_out = |name: &str| refusals.keys().any(|host| cx.run.name(*host) == name);
+    // MKE must not be upgraded on the old engine of a manager.
+    let needs_all = plan.has(Effect::UpgradesMke) || cx.run.apply_options().is_multi_hop;
+    if needs_all || plan.steps.iter().all(|step| is_left_out(&step.host)) {
+        conclude(cx)?;
+    }
+    for (host, refusal) in &refusals {
+        let message = format!("this host is skipped, because {}", refusal.message);
+        let check = CheckId::LocalVolume.as_str();
+        cx.warn_of(check, Some(*host), message, refusal.hint.as_deref());
+    }
+    Ok(!refusals.is_empty())
+}
+
+/// Fails if the run has left hosts out.
+pub(crate) fn conclude(cx: &Context<ClusterDomain>) -> Result<(), Failure> {
+    let hosts = with_withheld(&cx.run, |withheld| withheld.hosts.clone());
+    let Some(mut failure) = hosts.values().next().cloned() else {
+        return Ok(());
+    };
+    let names: Vec<&str> = hosts.keys().map(|host| cx.run.name(*host)).collect();
+    let names = phase::fold::some(&names);
+    failure.message = format!("cannot change {names}, because {}", failure.message);
+    cx.enforce(None, failure)
+}
+
+/// Returns the services, with the verdict on their storage. They are read once for each plan.
+pub(super) async fn take_services(
+    cx: &Context<ClusterDomain>,
+    leader: HostId,
+    hosts: &Hosts,
+    plan: &PlanReport,
+) -> Result<Services, Failure> {
+    if let Some(found) = with_withheld(&cx.run, |withheld| withheld.services.take()) {
+        return found;
+    }
+    let state = cx.run.cache::<State>();
+    state.note_hosts(hosts);
+    survey::begin(&cx.run, services::planned_nodes(hosts, plan));
+    let mut found = read(cx, leader, Detail::Specs).await?;
+    shared_volumes::mark(cx, &hosts.cluster.nodes, &mut found).await;
+    state.observer.specify(&mut found);
+    survey::update(cx, hosts, &found.workloads).await;
+    // This adds the nodes on which pins will hold them.
+    state.observer.specify(&mut found);
+    Ok(found)
+}
