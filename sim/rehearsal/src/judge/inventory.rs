@@ -422,7 +422,9 @@ fn plant(world: &mut World, host: HostId, now: Duration) {
         options: Default::default(),
     };
     let _ = volume::create(world, host, canary, now);
-    let image = world.engine(host).images.iter().next();
+    // A container would keep the run from removing the empty image of an interrupted start test.
+    let images = &world.engine(host).images;
+    let image = images.iter().find(|local| !local.image.is_empty());
     let spec = container::Spec {
         image: image.map_or(CANARY, |local| &local.image.id).to_owned(),
         ..container::Spec::default()

@@ -14,6 +14,7 @@ mod restart;
 mod series;
 mod serving;
 mod steps;
+mod storage;
 mod turns;
 mod workloads;
 
@@ -34,6 +35,7 @@ use self::layout::Layout;
 use self::series::Series;
 pub use self::serving::{NEEDS, SERVES, stable_replicas};
 use self::steps::Steps;
+use self::storage::Storage;
 use self::turns::Turns;
 use self::workloads::Workloads;
 
@@ -52,6 +54,8 @@ pub enum Invariant {
     /// A drain stops a workload's last ready replica only if the plan announces it. After a successful
     /// run, every workload has recovered, unless the plan says that it will not.
     Workloads,
+    /// No service starts away from its local data, and a successful run leaves no service pinned.
+    Storage,
     /// An engine that could restart before the run can restart after it, and gets new settings only in its turn.
     Restart,
     /// Every executed step was in a displayed plan.
@@ -85,6 +89,7 @@ struct State {
     turns: Turns,
     steps: Steps,
     workloads: Workloads,
+    storage: Storage,
     /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
     ending: Option<Ending>,
@@ -121,6 +126,7 @@ impl Judge {
             turns: Turns::default(),
             steps: Steps::default(),
             workloads: self.fleet.world(|world| Workloads::of(world, run)),
+            storage: Storage::of(run),
             cluster: None,
             ending: None,
             violations: Violations::default(),
@@ -142,7 +148,9 @@ impl Judge {
             availability.follow(world, layout, steps, violations);
             availability.check_returned(world, is_done, violations);
             state.workloads.check_outages(world, violations);
+            state.storage.check_moves(world, layout, steps, violations);
             if is_done {
+                state.storage.check_unpinned(world, layout, now, violations);
                 state.workloads.check_returned(world, now, violations);
             }
             inventory.check(world, steps, violations);
@@ -173,6 +181,7 @@ impl State {
         enter(fleet, |world, now| {
             let (_, availability) = self.cluster.get_or_insert_with(|| {
                 self.workloads.start(world, now);
+                self.storage.start(world);
                 let inventory = Inventory::take(world, &self.layout, now);
                 let availability = Availability::of(world, &self.layout, &inventory);
                 (inventory, availability)
@@ -188,6 +197,7 @@ impl Sink for Judge {
             return;
         };
         state.workloads.receive(&envelope.event);
+        state.storage.receive(&envelope.event);
         if let event @ (Event::StepStarted { .. }
         | Event::Failed { .. }
         | Event::RunFinished { .. }) = &envelope.event
@@ -249,6 +259,7 @@ impl fmt::Display for Violation {
             Invariant::Majority => "majority",
             Invariant::Availability => "availability",
             Invariant::Workloads => "workloads",
+            Invariant::Storage => "storage",
             Invariant::Restart => "restart",
             Invariant::Plan => "plan",
             Invariant::Convergence => "convergence",
