@@ -35,6 +35,7 @@ mod runner;
 mod secrets;
 mod shortage;
 mod speed;
+mod state;
 mod swarm;
 mod thirty;
 mod turns;
@@ -137,7 +138,7 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "patch",
-        about: "a library update moves no container; a kernel reboots each host once; a repetition does nothing",
+        about: "a library update moves no container; a database keeps its rows through a new setting and a new kernel",
         hosts: &["m1", "w1", "w2"],
         flavour: Flavour::Debian12,
         from: State::Bare,
@@ -301,6 +302,69 @@ const CASES: &[Case] = &[
         from: State::Bare,
         leaves: State::Used,
         run: |test| Box::pin(swarm::mtu::run(test)),
+    },
+    Case {
+        name: "hard/state-swarm",
+        about: "PostgreSQL keeps its rows through reboots and a killed run; a service without `Placement` is not pinned",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::swarm(test)),
+    },
+    Case {
+        name: "hard/state-deployment",
+        about: "a deployment during the turn removes the pin; the database returns to its data",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::deployment(test)),
+    },
+    Case {
+        name: "hard/state-single-node",
+        about: "PostgreSQL on a single node shuts down cleanly for a new setting and a reboot",
+        hosts: &["m1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::single_node(test)),
+    },
+    Case {
+        name: "hard/state-mke",
+        about: "PostgreSQL on an MKE manager, which is not drained, keeps its rows through an engine upgrade",
+        hosts: &["m1", "m2", "m3"],
+        flavour: Flavour::Bare,
+        from: State::Installed,
+        leaves: State::Used,
+        run: |test| Box::pin(state::mke(test)),
+    },
+    Case {
+        name: "hard/state-engines",
+        about: "the pin works with engine 26.1, during an upgrade, and with the current engine",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::engines(test)),
+    },
+    Case {
+        name: "hard/state-start",
+        about: "four changes that keep containers from starting stop at the first host, twice, and can be undone",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::container_start::run(test)),
+    },
+    Case {
+        name: "hard/state-start-current",
+        about: "the same with the current engine and the containerd image store",
+        hosts: &["m1", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(state::container_start::run_current(test)),
     },
     Case {
         name: "hard/roll",
@@ -901,6 +965,9 @@ impl fmt::Display for Outcome {
 /// The name prefix of slow test cases, which run only on request.
 const HARD: &str = "hard/";
 
+/// The name prefix of the slow test cases about state, none of which needs hosts with rpm.
+const STATE: &str = "hard/state-";
+
 /// The name prefix of benchmarks. They check nothing, and run only on request.
 const BENCH: &str = "bench/";
 
@@ -926,7 +993,8 @@ pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
 pub(crate) fn systems(cases: &[&Case]) -> Systems {
     let mut systems = Flavour::systems(cases.iter().map(|case| case.flavour));
     systems.has_stand_ins = true;
-    systems.has_rpm |= cases.iter().any(|case| case.is_hard());
+    let may_add_rpm = |case: &&Case| case.is_hard() && !case.name.starts_with(STATE);
+    systems.has_rpm |= cases.iter().any(may_add_rpm);
     systems
 }
 

@@ -66,7 +66,7 @@ enum Command {
         #[arg(long, hide = true)]
         enclosed: bool,
     },
-    /// Install a swarm on three Debian hosts, and patch them while a client uses a service
+    /// Install a swarm on three Debian hosts, and patch them while clients use a service and a database
     Demo {
         /// Keep the hosts afterwards
         #[arg(long)]
@@ -189,8 +189,8 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
             };
             let (lab, _dir) = until_signal(&paths, progress, work, After::RemoveIfFailed).await?;
             let after = if keep { After::Keep } else { After::Remove };
-            let traffic = until_signal(&paths, progress, demo::run(&lab), after).await;
-            let status = traffic.map(|traffic| demo::report(&traffic));
+            let outcome = until_signal(&paths, progress, demo::run(&lab), after).await;
+            let status = outcome.map(|outcome| demo::report(&outcome));
             if keep {
                 demo::say_how_to_continue(&paths, lab.dir());
             }

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub(crate) mod config;
+pub(crate) mod database;
 pub(crate) mod host;
 pub(crate) mod inventory;
 pub(crate) mod isolation;

@@ -10,6 +10,7 @@ pub(crate) mod images;
 pub(crate) mod keys;
 pub(crate) mod machine;
 pub(crate) mod packages;
+pub(crate) mod postgres;
 pub(crate) mod repository;
 pub(crate) mod rpm;
 pub(crate) mod rpm_host;

@@ -40,10 +40,7 @@ const BACKUP: &str = r#"*"/ucp:3.8.8 backup"*"#;
 const RESTORE: &str = r#"*"/ucp:3.8.8 restore"*"#;
 
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
-    let mut images = test.lab.images.clone();
-    let (packages, channel) = current::ensure(&test.lab.paths, &images).await?;
-    images.stand_ins.as_mut().context("no stand-ins")?.packages = packages;
-    renew_repositories(&images, Engines::Real).await?;
+    let channel = offer(test).await?;
     let (manager, worker) = (test.lab.host("m1")?.clone(), test.lab.host("w1")?.clone());
     let config = test.lab.config().with("/spec/mcr/prune", json!(true));
     let config = with_store(with_store(config, &manager, true), &worker, true);
@@ -69,6 +66,15 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         test.check_equal(&what, host.sh(left).await?.text(), "");
     }
     Ok(())
+}
+
+/// Adds the current engine to the vendor's repository, and returns the name of its channel.
+pub(super) async fn offer(test: &TestContext) -> Result<String> {
+    let mut images = test.lab.images.clone();
+    let (packages, channel) = current::ensure(&test.lab.paths, &images).await?;
+    images.stand_ins.as_mut().context("no stand-ins")?.packages = packages;
+    renew_repositories(&images, Engines::Real).await?;
+    Ok(channel)
 }
 
 fn with_store(config: Config, host: &Host, is_on: bool) -> Config {

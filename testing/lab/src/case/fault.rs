@@ -749,6 +749,82 @@ END
             ))
         },
     },
+    Fault {
+        name: "row-lost",
+        case: "patch",
+        moment: "before-judging",
+        about: "the database loses an acknowledged row",
+        sign: "acknowledged rows are lost",
+        plant: |lab| {
+            let script = "sed -i 1d /var/lib/docker/volumes/site_data/_data/rows";
+            Box::pin(on(lab, "w1", script))
+        },
+    },
+    Fault {
+        name: "second-volume",
+        case: "hard/state-swarm",
+        moment: "before-judging",
+        about: "the database's volume also exists on another host",
+        sign: "the hosts with the volume",
+        plant: |lab| Box::pin(on(lab, "m1", "docker volume create site_data")),
+    },
+    Fault {
+        name: "pin-label-left",
+        case: "hard/state-deployment",
+        moment: "before-judging",
+        about: "a service keeps the label of its pin",
+        sign: "the spec of `site_reports` has changed",
+        plant: |lab| {
+            let script = "docker service update --detach --label-add com.mirantis.launchpad.pin=x site_reports";
+            Box::pin(on(lab, "m1", script))
+        },
+    },
+    Fault {
+        name: "database-killed",
+        case: "hard/state-single-node",
+        moment: "before-judging",
+        about: "the database is killed",
+        sign: "the history of the database",
+        plant: |lab| {
+            let script = "docker kill $(docker ps -q --filter name=site_db)";
+            Box::pin(on(lab, "m1", script))
+        },
+    },
+    Fault {
+        name: "tool-left-stopped",
+        case: "hard/state-mke",
+        moment: "before-judging",
+        about: "the container without a restart policy stays stopped",
+        sign: "the container `tool`",
+        plant: |lab| Box::pin(on(lab, "m2", "docker stop tool")),
+    },
+    Fault {
+        name: "node-label-left",
+        case: "hard/state-engines",
+        moment: "before-judging",
+        about: "a node keeps the record of its pins",
+        sign: "the nodes and their labels",
+        plant: |lab| {
+            let script = "docker node update --label-add com.mirantis.launchpad.pins=x w1";
+            Box::pin(on(lab, "m1", script))
+        },
+    },
+    Fault {
+        name: "second-bridge-lost",
+        case: "hard/state-start",
+        moment: "run-failed",
+        about: "the second worker cannot start containers either",
+        sign: "the hosts that start containers",
+        plant: |lab| Box::pin(on(lab, "w2", "ip link delete docker0 || :")),
+    },
+    Fault {
+        name: "second-bridge-lost-current",
+        case: "hard/state-start-current",
+        moment: "run-failed",
+        about: "the second worker cannot start containers either",
+        sign: "the hosts that start containers",
+        plant: |lab| Box::pin(on(lab, "w2", "ip link delete docker0 || :")),
+    },
 ];
 
 pub(super) async fn on(lab: &mut Lab, host: &str, script: &'static str) -> Result<()> {

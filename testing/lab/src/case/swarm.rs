@@ -14,7 +14,7 @@ pub(super) mod patch;
 pub(super) mod recovery;
 mod reset;
 pub(super) mod resume;
-mod serving;
+pub(super) mod serving;
 pub(super) mod smoke_test;
 mod stack;
 

@@ -164,7 +164,7 @@ async fn install(test: &mut TestContext) -> Result<()> {
     clients::serve(test).await
 }
 
-fn with_new_engines(test: &TestContext) -> Config {
+pub(super) fn with_new_engines(test: &TestContext) -> Config {
     let config = test.lab.config();
     config.with("/spec/mcr/channel", json!(NEW_CHANNEL))
 }
@@ -221,7 +221,7 @@ async fn engines(test: &mut TestContext, config: &Config, most: usize) -> Result
 }
 
 /// Checks that the cluster has converged, and that every engine is upgraded.
-async fn check_upgraded(test: &mut TestContext) -> Result<()> {
+pub(super) async fn check_upgraded(test: &mut TestContext) -> Result<()> {
     converged::check(test, MKE_VERSIONS[0]).await?;
     check_engines(test, &test.lab.hosts.clone()).await
 }

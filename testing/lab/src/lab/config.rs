@@ -101,6 +101,11 @@ impl Config {
         }
     }
 
+    /// Restarts engines for a new setting without a drain.
+    pub(crate) fn undrained(self) -> Self {
+        self.with("/spec/update/drain", json!("upgrades"))
+    }
+
     /// Writes the file that Launchpad reads.
     pub(crate) fn save(&self, path: &Path) -> Result<()> {
         write_mode(path, self.to_yaml(), 0o600)

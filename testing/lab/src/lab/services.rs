@@ -244,6 +244,29 @@ async fn push_fakes(registry: &mut Registry, files: &[(PathBuf, String)]) -> Res
 }
 
 async fn push_busybox(registry: &mut Registry, binary: &Path) -> Result<()> {
+    let busybox = on_busybox(binary, Vec::new(), &["tmp"], &[]).await?;
+    let references = ["library/busybox:1", "mirantis/busybox:1"].map(str::to_owned);
+    registry.push(&busybox, &references).await
+}
+
+/// Pushes an image with busybox, `files`, and an empty `/data`.
+pub(crate) async fn push_on_busybox(
+    images: &Images,
+    files: Vec<(PathBuf, String)>,
+    entrypoint: &str,
+    reference: &str,
+) -> Result<()> {
+    let image = on_busybox(&images.busybox, files, &["tmp", "data"], &[entrypoint]).await?;
+    let mut registry = connect(&images.keys.ca(), REGISTRY, "registry.lab").await?;
+    registry.push(&image, &[reference.to_owned()]).await
+}
+
+async fn on_busybox(
+    binary: &Path,
+    mut files: Vec<(PathBuf, String)>,
+    directories: &[&str],
+    entrypoint: &[&str],
+) -> Result<Image> {
     let applets = Cmd::new(binary).arg("--list").run().await?;
     let links: Vec<(String, &str)> = applets
         .stdout
@@ -251,10 +274,8 @@ async fn push_busybox(registry: &mut Registry, binary: &Path) -> Result<()> {
         .filter(|applet| *applet != "busybox")
         .map(|applet| (format!("bin/{applet}"), "busybox"))
         .collect();
-    let files = [(binary.to_owned(), "bin/busybox".to_owned())];
-    let busybox = Image::of(&files, &links, &["tmp"], &[])?;
-    let references = ["library/busybox:1", "mirantis/busybox:1"].map(str::to_owned);
-    registry.push(&busybox, &references).await
+    files.push((binary.to_owned(), "bin/busybox".to_owned()));
+    Image::of(&files, &links, directories, entrypoint)
 }
 
 async fn connect(ca: &Path, address: Ipv4Addr, host: &str) -> Result<Registry> {

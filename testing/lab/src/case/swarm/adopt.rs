@@ -80,7 +80,6 @@ async fn make_swarm(test: &mut TestContext, manager: &Host, worker: &Host) -> Re
     worker.sh(&join).await?;
     cluster::wait_ready(manager, 2).await?;
     stack::deploy(test).await?;
-    // Without a restart policy, the container does not survive a restart of its engine.
     let standalone = "docker run --detach --name standalone mirantis/busybox:1 sleep 86400";
     tokio::try_join!(manager.sh(standalone), worker.sh(standalone))?;
     Ok(())

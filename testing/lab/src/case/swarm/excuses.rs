@@ -32,10 +32,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         test.lab.host(name)?.sh(EXPORTER).await?;
     }
 
-    let draining = config
-        .clone()
-        .with("/spec/update", json!({ "drain": "always" }));
-    break_and_revert(test, &draining, &["apply"])
+    break_and_revert(test, &config, &["apply"])
         .await
         .context("with a monitoring container on each worker")?;
 
@@ -46,7 +43,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         test.lab.host("w1")?.ip,
         test.lab.host("w2")?.ip
     );
-    let text = break_and_revert(test, &config, &["apply", &only])
+    let text = break_and_revert(test, &config.undrained(), &["apply", &only])
         .await
         .context("with a pinned service on two workers")?;
     test.check_contains(&text, "cannot tell");

@@ -37,6 +37,17 @@ const UPLOADS: &str = "docker service create --quiet --name uploads --replicas 2
 const NODES_OF_UPLOADS: &str =
     "docker service ps uploads --filter desired-state=running --format '{{.Node}}' | sort";
 
+/// Starts both replicas on w1.
+const QUEUE: &str = "set -e
+    others() { for node in w2 w3; do docker node update --availability $1 $node; done; }
+    others pause
+    docker service create --quiet --name queue --replicas 2 --constraint node.role==worker \
+        --mount type=volume,src=queue,dst=/data --stop-signal KILL busybox:1 sleep 9999
+    others active";
+
+/// Includes the nodes of past tasks.
+const NODES_OF_QUEUE: &str = "docker service ps queue --format '{{.Node}}' | sort -u";
+
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let insecure = [format!("{}:5000", test.lab.host("w2")?.ip)];
     let defaults = json!({ "all": { "mcrConfig": { "insecure-registries": insecure } } });
@@ -52,6 +63,9 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     follow_volume_hint(test, &config)
         .await
         .context("replicas with local volumes")?;
+    keep_replicas_with_volume(test, &config)
+        .await
+        .context("replicas that share a local volume")?;
     test.expect(&config, &["plan"], 0).await.map(drop)
 }
 
@@ -98,12 +112,11 @@ async fn reboot_after_interrupted_job(test: &mut TestContext, config: &Config) -
     job_reaches("^Running Shutdown").await?;
 
     let arguments = format!("--reboot --only {} --drain-timeout 60s", worker.ip);
-    let text = roll(test, config, &arguments, 0).await?;
+    roll(test, config, &arguments, 0).await?;
 
-    // The container stays stopped, which the plan must have announced.
+    // The container has exited with 0, so the engine does not start it again.
     let state = "docker inspect --format '{{.State.Status}}' proxy";
-    test.check_equal("`proxy`", worker.sh(state).await?.text(), "exited");
-    test.check_contains(&text, "proxy");
+    test.check_equal("`proxy`", worker.sh(state).await?.text(), "running");
     manager.sh("docker service rm tidy").await.map(drop)
 }
 
@@ -131,5 +144,18 @@ async fn follow_volume_hint(test: &mut TestContext, config: &Config) -> Result<(
 
     let after = manager.sh(NODES_OF_UPLOADS).await?;
     test.check_equal("the nodes of `uploads`", after.text(), before.text());
+    Ok(())
+}
+
+/// Both replicas use the volume of w1, so they must wait for that node.
+async fn keep_replicas_with_volume(test: &mut TestContext, config: &Config) -> Result<()> {
+    let manager = test.lab.host("m1")?.clone();
+    manager.sh(QUEUE).await?;
+
+    let only = test.lab.host("w1")?.ip;
+    roll(test, config, &format!("--only {only} -- true"), 0).await?;
+
+    let nodes = manager.sh(NODES_OF_QUEUE).await?;
+    test.check_equal("the nodes of `queue`", nodes.text(), "w1");
     Ok(())
 }

@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rustix::process::Signal;
+use serde_json::json;
 
 use self::hosts::{Snapshot, on_all};
 use super::serving::{web, while_serving};
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
+use crate::case::state::site::Site;
+use crate::lab::database::Database;
 use crate::lab::launchpad::DEADLINE;
 use crate::lab::updates::{REPOSITORY, install_initial_packages, offer};
 use crate::lab::{Config, Flavour};
@@ -21,13 +24,23 @@ const PATCH: &[&str] = &["patch", "--yes"];
 
 const END: Duration = Duration::from_secs(60);
 
-/// Ordinary updates on a plain swarm.
+/// Ordinary updates and a new engine setting, on a plain swarm that has state.
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let config = test.lab.swarm_config();
     set_up(test, &config).await?;
+    let mut site = Site::deploy(test, Database::StandIn, "w1").await?;
     test.expect(&config, &["patch", "--dry-run"], 0).await?;
-    library(test, &config).await.context("a library")?;
-    kernel(test, &config).await.context("a kernel")
+    let patched = site.writer.during(library(test, &config)).await;
+    patched.context("a library")?;
+
+    let config = config.with("/spec/hostDefaults/all/mcrConfig/log-level", json!("warn"));
+    let apply = while_serving(test, &config, &["apply"], 0);
+    site.writer.during(apply).await.context("a new setting")?;
+    site.check(test, 1).await.context("after a new setting")?;
+
+    let patched = site.writer.during(kernel(test, &config)).await;
+    patched.context("a kernel")?;
+    site.check(test, 2).await.context("after a kernel")
 }
 
 /// Everything that can go wrong, on a plain swarm of Debian 13.

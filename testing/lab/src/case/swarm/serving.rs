@@ -9,7 +9,7 @@ use crate::lab::{Config, traffic};
 const PORTS: [u16; 3] = [8091, 8092, 8093];
 
 /// Returns the last arguments of `docker service create`. A replica exits at once unless the command `works` succeeds.
-pub(super) fn web(works: &str) -> String {
+pub(crate) fn web(works: &str) -> String {
     let serve =
         r#"trap "exit 0" TERM; hostname >/tmp/index.html; httpd -f -p $PORT -h /tmp & wait"#;
     format!(

@@ -51,7 +51,7 @@ async fn fail_health_check(test: &mut TestContext) -> Result<()> {
         "the new service did not stop the run:\n{text}"
     );
 
-    let path = test.save(&test.lab.config())?;
+    let path = test.save(&test.lab.config().undrained())?;
     cure(test, &["apply", "-c", &path]).await
 }
 
@@ -63,7 +63,7 @@ async fn gather_without_drain(test: &mut TestContext) -> Result<()> {
     let path = with_limit(test, 900)?;
     insist(test, &["apply", "-c", &path, TIMEOUT]).await?;
 
-    let path = test.save(&test.lab.config())?;
+    let path = test.save(&test.lab.config().undrained())?;
     cure(test, &["apply", "-c", &path]).await
 }
 

@@ -40,7 +40,7 @@ pub(crate) async fn run(test: &mut TestContext, worker: &str) -> Result<()> {
     wait_for(&manager, "sleep 1; docker service ls | grep ' db .* 1/1 '").await?;
 
     let settings = json!({ "max-concurrent-downloads": 5 });
-    let config = on_workers(test, test.lab.config(), &settings);
+    let config = on_workers(test, test.lab.config().undrained(), &settings);
     change(test, worker, &config, &["apply"], "the new setting").await?;
     change(test, worker, &config, ROLL, "the reboots").await?;
     if worker == "w1" {

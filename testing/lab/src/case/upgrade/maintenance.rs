@@ -59,7 +59,7 @@ pub(super) fn on_workers(test: &TestContext, config: Config, settings: &Value) -
 pub(crate) async fn changes(test: &mut TestContext) -> Result<()> {
     test.install().await?;
     clients::serve_slowly(test, clients::SHARING).await?;
-    let config = with_new_engines(test).with("/spec/update", json!({ "drain": "always" }));
+    let config = with_new_engines(test);
     keep_a_replica(test, &config, &["apply"], "the upgrade").await?;
     check_upgraded(test).await?;
 

@@ -77,12 +77,12 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     check_containers(test).await
 }
 
-/// Saves a configuration that limits the file descriptors of containers on the workers.
+/// Saves a configuration that limits the file descriptors of containers on the workers, without a drain.
 pub(super) fn with_limit(test: &mut TestContext, files: u32) -> Result<String> {
     let limit = json!({ "nofile": { "Name": "nofile", "Soft": files, "Hard": files } });
     test.save(&on_workers(
         test,
-        test.lab.config(),
+        test.lab.config().undrained(),
         &json!({ "default-ulimits": limit }),
     ))
 }
@@ -121,7 +121,7 @@ async fn repeat_after_late_crash(test: &mut TestContext) -> Result<()> {
 
 async fn cure(test: &mut TestContext) -> Result<()> {
     let manager = test.lab.host("m1")?.clone();
-    let path = test.save(&test.lab.config())?;
+    let path = test.save(&test.lab.config().undrained())?;
     let cured = test.launchpad()?.run(&["apply", "-c", &path]).await?;
     cured.expect(0).context("reverting the setting")?;
     test.check_equal(

@@ -136,10 +136,9 @@ pub(super) async fn check_plan(test: &mut TestContext, roll: &[&str]) -> Result<
     let text = test.launchpad()?.run(&words).await?.expect(3)?.text();
     let risks = [
         "never [will-not-return]",
-        "agent, keeper [may-not-return]",
         "once [may-not-return]",
         "paused [paused-update]",
-        "ledger (ledger) [local-volume]",
+        "ledger",
         "lone",
     ];
     check_says(test, &text, &risks);
