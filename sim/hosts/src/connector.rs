@@ -66,6 +66,21 @@ impl Connector for FleetConnector {
             }
         }
     }
+
+    async fn stays_silent(&self, endpoint: &Endpoint, limit: Duration) -> bool {
+        let Endpoint::Ssh(ssh @ SshEndpoint { bastion: None, .. }) = endpoint else {
+            return false;
+        };
+        let is_silent = host_at(&self.fleet, &ssh.address).is_ok_and(|host| {
+            self.fleet.host(host, |host| {
+                host.power != Power::On || !host.has_cable || host.sshd == Sshd::Filtered
+            })
+        });
+        if is_silent {
+            tokio::time::sleep(limit).await;
+        }
+        is_silent
+    }
 }
 
 /// Connects to a host over SSH.

@@ -227,6 +227,14 @@ impl Disk<'_> {
         self.write(&format!("{directory}/docker-state.json"), state.as_bytes())
     }
 
+    /// Replaces the only segment of the raft log.
+    pub(crate) fn keep_raft_log(&mut self, segment: &[u8]) -> Result<(), Errno> {
+        let directory = self.path("swarm/raft/wal-v3-encrypted");
+        self.files
+            .make_dirs(&directory, 0o700, &self.who, self.now)?;
+        self.write(&format!("{directory}/{0:016x}-{0:016x}.wal", 0), segment)
+    }
+
     /// Removes the swarm state files.
     pub(crate) fn forget_membership(&mut self) {
         let directory = self.path("swarm");

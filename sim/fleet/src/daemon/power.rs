@@ -100,6 +100,7 @@ pub fn start(
     if let Some(membership) = &mut world.engine_mut(host).membership {
         let later = now + raft::JOINING;
         membership.from = later;
+        membership.has_lost_network = false;
         let membership = membership.clone();
         let told = world.build_on(host).version;
         let labels = world.engine(host).settings.label_map();

@@ -174,7 +174,9 @@ pub fn listening(fleet: &Fleet, host: HostId) -> Vec<Listener> {
             if node.is_some_and(|node| node.is_manager) {
                 all.push(one(2377, 4096));
             }
-            all.push(one(7946, 4096));
+            if !membership.has_lost_network {
+                all.push(one(7946, 4096));
+            }
         }
         // The engine's userland proxy listens on published ports.
         let containers = world.engine(host).containers.values();

@@ -140,6 +140,8 @@ pub struct Membership {
     pub(crate) from: Duration,
     /// The unlock key, while the manager is locked.
     pub(crate) locked_with: Option<String>,
+    /// Whether a forced engine has lost its gossip and its overlay networks, until it restarts.
+    pub(crate) has_lost_network: bool,
 }
 
 /// A volume.

@@ -215,7 +215,8 @@ impl Swarm {
         let is_announced = step.is_some_and(|step| step.has_outage || step.is_hook);
         let is_exempt = |size: usize| size <= 2 && is_announced;
         let mut groups = Vec::new();
-        if node.is_manager && !is_exempt(self.managers) {
+        let is_forced = step.is_some_and(|step| step.is_forced);
+        if node.is_manager && !is_exempt(self.managers) && !is_forced {
             let managers = self.nodes.values().filter(|node| node.is_manager);
             let of_swarm: Vec<bool> = managers.clone().map(seems_up).collect();
             let of_mke = managers.map(|one| seems_up(one) && steps.has_healthy_mke(one.host));

@@ -50,6 +50,8 @@ pub(super) struct Started {
     pub(super) is_rebooting: bool,
     /// Whether the plan announces the loss of a majority.
     pub(super) has_outage: bool,
+    /// Whether the step makes its host the only manager, and restarts it.
+    pub(super) is_forced: bool,
     /// The MSR replicas at the start of the step. Empty unless the host runs a replica.
     pub(super) replicas: Vec<Replica>,
 }
@@ -93,6 +95,7 @@ impl Steps {
             let started = Started {
                 at: now,
                 is_hook,
+                is_forced: step.has(phase::Effect::RestartsForced),
                 is_rebooting: step.disruption == Disruption::Reboot,
                 has_outage: shown.has_outage,
                 replicas: replicas(world, *host),

@@ -88,6 +88,8 @@ impl Workloads {
                     .extend(gathering.map(|risk| risk.workload.clone()));
                 let mut drains = plan.steps.iter().filter(|step| step.has(Effect::Drains));
                 self.allows_outages |= drains.any(|step| !step.changes_host());
+                // The tasks of a restored swarm were lost with its hosts.
+                self.allows_outages |= plan.steps.iter().any(|step| step.phase == "restore-swarm");
                 self.runs_commands |= plan.has(Effect::RunsCommand) || plan.has(Effect::RunsHooks);
             }
             Event::StepStarted { step } => {

@@ -88,6 +88,7 @@ async fn tar(invocation: &mut Invocation) -> u8 {
         ("verbose", 'v', Value::None),
         ("strip-components", 'S', Value::Needed),
         ("no-same-owner", 'o', Value::None),
+        ("no-recursion", 'R', Value::None),
     ];
     let options = match options::read(invocation, "cxtf:C:zvpo", &long) {
         Ok(options) => options,
@@ -119,6 +120,7 @@ async fn create(invocation: &mut Invocation, options: &Options, directory: &str)
         let path = fleet::launch::absolute(directory, operand);
         let mut all = invocation.files(|files, _, _| {
             match files.node(&path, Follow::No, &fleet::files::Credentials::root()) {
+                Ok(_) if options.has('R') => vec![path.trim_end_matches('/').to_owned()],
                 Ok(_) => super::attribute::tree_of(files, path.trim_end_matches('/')),
                 Err(_) => Vec::new(),
             }

@@ -169,6 +169,7 @@ fn enter(
         node: node.id.clone(),
         from: now,
         locked_with: None,
+        has_lost_network: false,
     });
     network::add_swarm(&mut engine.networks, &mut world.rng, ingress, now);
     world.touch(host);

@@ -3,6 +3,7 @@
 //! | module | holds |
 //! |---|---|
 //! | [`raft`] | quorum, leader election and heartbeats |
+//! | `raft_log` | the log file of each manager |
 //! | [`node`], [`objects`], [`service`] | changing nodes, configs and secrets, services |
 //! | `tasks` | starting and stopping tasks |
 //! | `schedule` | replacing tasks, and choosing their nodes |
@@ -16,6 +17,7 @@ pub mod membership;
 pub mod node;
 pub mod objects;
 pub mod raft;
+mod raft_log;
 pub(crate) mod reconcile;
 pub mod recovery;
 mod schedule;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fake_mke::engine::EngineError;
 use rand::Rng as _;
 
-use super::raft;
+use super::{raft, raft_log};
 use crate::daemon::swarm;
 use crate::engine::swarm::history::SwarmEvent;
 use crate::engine::swarm::node::Availability;
@@ -105,6 +105,7 @@ pub fn update(
         }
         world.touch(host);
     }
+    raft_log::flush(world, swarm, now);
     if !update.labels_to_remove.is_empty() {
         // MKE agents on managers may be waiting for the removal of a label.
         let managers = world.swarm(swarm).managers().map(|one| one.host);

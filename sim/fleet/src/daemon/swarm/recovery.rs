@@ -96,6 +96,10 @@ pub fn force_new_cluster(
     }
     (swarm.leader, swarm.election) = (Some(own.node.clone()), None);
     swarm.had_quorum = true;
+    // A real engine loses this race about every second time (moby/moby#34864).
+    if let Some(membership) = &mut world.engine_mut(host).membership {
+        membership.has_lost_network = true;
+    }
     raft::look(world, now);
     world.touch_swarm(own.swarm);
     soon(world, own.swarm, now);
@@ -178,6 +182,7 @@ fn adopt_from(world: &mut World, host: HostId, file: &str, now: Duration) {
         node: id.to_owned(),
         from: now,
         locked_with: None,
+        has_lost_network: false,
     });
 }
 

@@ -186,7 +186,8 @@ fn make(
     }
     let name = task.name(&service.spec.name);
     let spec = container_spec(world, swarm, task, service);
-    let made = check_bind_sources(world, host, &spec)
+    let made = check_networks(world, host, service)
+        .and_then(|()| check_bind_sources(world, host, &spec))
         .and_then(|()| lifecycle::create(world, host, Some(&name), spec, now));
     match made {
         Ok(container) => {
@@ -204,6 +205,15 @@ fn make(
             fail(world, swarm, &task.id, TaskState::Rejected, &refusal, now);
         }
     }
+}
+
+fn check_networks(world: &World, host: HostId, service: &Service) -> Result<(), EngineError> {
+    let mut membership = world.engine(host).membership.iter();
+    if service.spec.networks.is_empty() || !membership.any(|own| own.has_lost_network) {
+        return Ok(());
+    }
+    let message = "cannot create a swarm scoped network when swarm is not active";
+    Err(EngineError::new(500, message))
 }
 
 /// Fails if the source of a bind mount is missing. Unlike `docker run --volume`, a task does not create it.
