@@ -277,6 +277,12 @@ pub trait Connector: Send + Sync {
         self.connect(endpoint).await
     }
 
+    /// Returns whether an attempt to open a TCP connection gets no answer within `limit`. Unlike a
+    /// timeout for the whole login, this does not mistake a slow host for a dead one.
+    async fn stays_silent(&self, _endpoint: &Endpoint, _limit: Duration) -> bool {
+        false
+    }
+
     /// Returns what a connection would go through, as far as this machine knows without connecting.
     async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
         Intermediary::configured(endpoint)

@@ -1,6 +1,7 @@
 //! Selects the connector for an endpoint's protocol.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 
@@ -71,6 +72,10 @@ impl Connector for Dispatch {
             }
             Endpoint::WinRm(_) => self.win_rm.connect(endpoint).await,
         }
+    }
+
+    async fn stays_silent(&self, endpoint: &Endpoint, limit: Duration) -> bool {
+        self.ssh.stays_silent(endpoint, limit).await
     }
 
     async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {

@@ -722,6 +722,22 @@ impl Connector for SshConnector {
         }
     }
 
+    async fn stays_silent(&self, endpoint: &Endpoint, limit: Duration) -> bool {
+        let Endpoint::Ssh(ssh) = endpoint else {
+            return false;
+        };
+        let Ok(route) = self.inner.route_to(ssh) else {
+            return false;
+        };
+        let config = &route.resolved.config;
+        // ConnectTimeout says that the host can be slower. A proxy may be slow by itself.
+        config.connect_timeout.is_none()
+            && route.through().is_empty()
+            && dial::dial(config, limit)
+                .await
+                .is_err_and(|it| it.is_silence())
+    }
+
     async fn intermediaries(&self, endpoint: &Endpoint) -> Vec<Intermediary> {
         let Endpoint::Ssh(ssh) = endpoint else {
             return Intermediary::configured(endpoint);
