@@ -46,7 +46,7 @@ impl BackupWriter for DiscardedBackup {
                 origin: self.0,
                 damage: None,
             },
-            key_file: None,
+            new_key_file: None,
         })
     }
 }

@@ -10,6 +10,8 @@
 //! | `removal` | removes a backup that is not in use |
 //! | `verification` | checks and opens a backup |
 //! | `proof` | reads a file as an archive |
+//! | `raft` | checks the raft log in the archive of a swarm |
+//! | `key` | the generated key of a cluster |
 //! | `held` | a file that stays readable after it was removed |
 //! | `passphrase` | the format of passphrases in files and variables |
 //! | `sys` | code that depends on the operating system |
@@ -17,11 +19,13 @@
 
 mod discard;
 mod held;
+mod key;
 mod listing;
 mod manifest;
 mod openpgp;
 mod passphrase;
 mod proof;
+mod raft;
 mod removal;
 mod store;
 mod swarm_files;
@@ -29,9 +33,10 @@ mod sys;
 mod verification;
 
 pub use discard::NullStore;
+pub use key::find_key;
 pub use listing::list;
 pub use manifest::{key_file, record_rename};
 pub use passphrase::{MAX_PASSPHRASE_LEN, passphrase_in};
 pub use removal::remove;
-pub use store::open;
+pub use store::{Protection, open};
 pub use verification::{Checked, Unusable, damage, is_unlocked};

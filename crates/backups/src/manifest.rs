@@ -18,7 +18,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::held::Held;
 
-const MAX_MANIFEST_SIZE: usize = 1 << 20;
+/// A manifest lists the storage of services, which takes about 200 bytes for each.
+const MAX_MANIFEST_SIZE: usize = 16 << 20;
 /// File extension of backups. They are OpenPGP messages that `gpg --decrypt` can read.
 const EXTENSION: &str = ".tar.gpg";
 const TIME: &str = "%Y%m%dT%H%M%SZ";
@@ -164,7 +165,7 @@ pub(crate) fn manifest_file(backup: &Path) -> PathBuf {
     backup.with_added_extension("json")
 }
 
-/// Returns the path of the generated passphrase of a backup.
+/// Returns the file in which releases before 0.9 have stored the generated key of a backup.
 pub fn key_file(backup: &Path) -> PathBuf {
     backup.with_added_extension("key")
 }

@@ -5,12 +5,13 @@
 use std::io::{self, BufRead as _, BufReader, Read};
 
 use flate2::bufread::MultiGzDecoder;
-use product::archive::stored_backup::Details;
+use product::archive::stored_backup::{Details, SWARM_INDEX};
 use product::backup::check::BackupCheck;
 use secrecy::SecretString;
 
 use crate::held::Held;
 use crate::openpgp;
+use crate::raft::{Damage, RaftLog};
 use crate::swarm_files::SwarmFiles;
 
 const MAX_SWARM_FILE_SIZE: u64 = 1 << 20;
@@ -30,6 +31,8 @@ pub(crate) enum Flaw {
     Damaged(io::Error),
     #[error("{0}")]
     NoArchive(io::Error),
+    #[error("its raft log is damaged: {0}")]
+    RaftLog(Damage),
 }
 
 pub(crate) fn is_encrypted(file: &Held) -> io::Result<bool> {
@@ -38,9 +41,25 @@ pub(crate) fn is_encrypted(file: &Held) -> io::Result<bool> {
     Ok(check.is_encrypted())
 }
 
-/// Returns the details that the files of a swarm in the archive show. `passphrase` is `None` for
-/// a file that is not encrypted.
-pub(crate) fn prove(file: &Held, passphrase: Option<&SecretString>) -> Result<Details, Flaw> {
+/// Returns the details that the files of a swarm in the archive show. Its log must reach the index
+/// in the `known` details. `passphrase` is `None` for a file that is not encrypted.
+pub(crate) fn prove(
+    file: &Held,
+    passphrase: Option<&SecretString>,
+    known: &Details,
+) -> Result<Details, Flaw> {
+    let (files, log) = read_file(file, passphrase)?;
+    let wanted = known.get(SWARM_INDEX).and_then(|index| index.parse().ok());
+    let committed = log.check(wanted).map_err(Flaw::RaftLog)?;
+    let mut details = files.details();
+    details.extend(committed.map(|index| (SWARM_INDEX.to_owned(), index.to_string())));
+    Ok(details)
+}
+
+fn read_file(
+    file: &Held,
+    passphrase: Option<&SecretString>,
+) -> Result<(SwarmFiles, RaftLog), Flaw> {
     let Some(passphrase) = passphrase else {
         let read = unzip(file.clone()).and_then(|plain| read_archive(plain, true));
         return read.map_err(Flaw::NoArchive);
@@ -71,19 +90,22 @@ pub(crate) fn unzip<'r>(stream: impl Read + Send + 'r) -> io::Result<Box<dyn Rea
 }
 
 /// `needs_end` requires the end marker, which alone shows that an unencrypted archive is complete.
-fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Details> {
+fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<(SwarmFiles, RaftLog)> {
     let mut archive = tar::Archive::new(Watched::new(stream));
     let (mut has_content, mut files) = (false, SwarmFiles::default());
+    let mut log = RaftLog::default();
     // The errors of `tar` quote the content, which may be secret.
     let invalid = |_| io::Error::other("it is not a complete tar archive");
     // Without `raw`, long names of any size are read into memory.
     for entry in archive.entries()?.raw(true) {
         let entry = entry.map_err(invalid)?;
         has_content |= entry.header().entry_type().is_file() && entry.size() > 0;
-        let content = files.content_of(&entry.path_bytes());
-        if let Some(content) = content {
+        let path = entry.path_bytes().into_owned();
+        if let Some(content) = files.content_of(&path) {
             content.clear();
             entry.take(MAX_SWARM_FILE_SIZE).read_to_end(content)?;
+        } else {
+            log.read(&String::from_utf8_lossy(&path), entry)?;
         }
     }
     let mut rest = archive.into_inner();
@@ -95,7 +117,7 @@ fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<Details> {
     }
     // The checksum of gzip follows the archive.
     io::copy(&mut rest, &mut io::sink())?;
-    Ok(files.details())
+    Ok((files, log))
 }
 
 /// A reader that remembers how its stream has ended.
@@ -155,6 +177,7 @@ mod tests {
         let proved = prove(
             &Held::open(file.path()).unwrap(),
             given.map(Into::into).as_ref(),
+            &Details::new(),
         );
         proved.err().map(|it| it.to_string()).unwrap_or_default()
     }

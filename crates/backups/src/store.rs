@@ -1,7 +1,7 @@
 //! Writes backups to a local directory.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -9,33 +9,43 @@ use std::thread::JoinHandle;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use localfile::private::{create_private_dirs, temp_file_beside};
-use product::archive::stored_backup::{Details, Origin, Part, StoredBackup, UNPROVED};
+use product::archive::stored_backup::{Details, Origin, Part, SWARM_INDEX, StoredBackup, UNPROVED};
 use product::backup::store::{BackupStore, BackupWriter, Backups, Obstacle, SavedBackup};
-use secrecy::{ExposeSecret as _, SecretString};
+use secrecy::SecretString;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::held::Held;
-use crate::manifest::{Entry, Manifest, checksum, file_name, format_of, key_file, part_file};
+use crate::manifest::{Entry, Manifest, checksum, file_name, format_of, part_file};
 use crate::openpgp::PassphraseKind;
-use crate::{openpgp, passphrase, proof, sys, verification};
+use crate::{key, openpgp, passphrase, proof, sys, verification};
 
 /// The free disk space below which a backup causes a warning, in bytes.
 const MIN_FREE_SPACE: u64 = 1 << 30;
 /// Maximum age of a backup that an upgrade relies on, in seconds.
 const MAX_FRESH_AGE: i64 = 3600;
 
+/// What encrypts the new backups of a run.
+#[derive(Clone)]
+pub enum Protection {
+    Passphrase(SecretString),
+    /// The key in this file, which the first backup generates.
+    Key(PathBuf),
+    /// Nothing does, so the store accepts no backup.
+    Missing {
+        reason: String,
+        remedy: &'static str,
+    },
+}
+
 /// Opens the store of a cluster with its `stored` backups. New backups go to `directory`, which is
-/// empty if there is no home directory. Without a passphrase, a key is generated. If the
-/// passphrase could not be read, `given` has the reason, and the store accepts no backup.
+/// empty if there is no home directory.
 pub fn open(
     directory: PathBuf,
     mut stored: Vec<StoredBackup>,
-    given: Result<Option<&SecretString>, String>,
+    protection: Protection,
     now: Timestamp,
 ) -> Backups {
-    let refusal = given.as_ref().err().cloned();
-    let given = given.unwrap_or_default();
     let fresh_since = now.as_second() - MAX_FRESH_AGE;
     for one in &mut stored {
         // Only the hosts show which backups are the cluster's own; the name may differ.
@@ -43,19 +53,33 @@ pub fn open(
             one.damage = verification::damage(&one.file);
         }
     }
+    let (passphrase, key_file) = match protection {
+        Protection::Passphrase(given) => (Ok(passphrase::normalised(&given)), None),
+        Protection::Key(path) => {
+            let remedy = "repair or remove that file, or pass `--passphrase-file`";
+            let key = key::read_or_generate(&path).map_err(|error| {
+                let reason = format!("cannot read the key `{}`: {error}", path.display());
+                (reason, remedy)
+            });
+            (key, Some(path))
+        }
+        Protection::Missing { reason, remedy } => (Err((reason, remedy)), None),
+    };
+    let refusal = passphrase.as_ref().err().cloned();
     Backups {
         stored: stored.into(),
         fresh_since,
         searched: None,
         obstacle: refusal
             .clone()
-            .map(Obstacle::Passphrase)
+            .map(|(reason, remedy)| Obstacle::Passphrase { reason, remedy })
             .or_else(|| obstacle(&directory)),
         store: Arc::new(DirectoryStore {
-            kind: given.map_or(PassphraseKind::Generated, |_| PassphraseKind::Given),
-            passphrase: given.map_or_else(generate, passphrase::normalised),
             directory,
-            refusal,
+            passphrase: passphrase.unwrap_or_default(),
+            is_key_new: key_file.as_ref().is_some_and(|path| !path.exists()),
+            key_file,
+            refusal: refusal.map(|(reason, _)| reason),
             kept: Arc::default(),
         }),
     }
@@ -90,18 +114,13 @@ fn obstacle(directory: &Path) -> Option<Obstacle> {
     })
 }
 
-/// Generates a random 256-bit key.
-fn generate() -> SecretString {
-    let halves: [u128; 2] = rand::random();
-    SecretString::from(format!("{:032x}{:032x}", halves[0], halves[1]))
-}
-
 #[derive(Clone)]
 struct DirectoryStore {
     directory: PathBuf,
     passphrase: SecretString,
-    /// A generated passphrase is saved next to each backup.
-    kind: PassphraseKind,
+    /// The file of the passphrase, if that is a generated key.
+    key_file: Option<PathBuf>,
+    is_key_new: bool,
     /// Why the passphrase is unknown.
     refusal: Option<String>,
     /// The backups of this run, oldest first.
@@ -125,8 +144,8 @@ impl BackupStore for DirectoryStore {
             origin,
             parts: BTreeMap::new(),
         };
-        // The time in a name has a resolution of one second. A killed run may have left only its key.
-        while self.path(&manifest).exists() || key_file(&self.path(&manifest)).exists() {
+        // The time in a name has a resolution of one second.
+        while self.path(&manifest).exists() {
             manifest.origin.created += 1;
         }
         self.begin(manifest, main, details)
@@ -155,9 +174,9 @@ impl DirectoryStore {
 
     fn saved(&self, manifest: &Manifest) -> SavedBackup {
         let backup = self.path(manifest);
+        let key_file = self.key_file.as_ref().map(|it| it.display().to_string());
         SavedBackup {
-            key_file: (self.kind == PassphraseKind::Generated)
-                .then(|| key_file(&backup).display().to_string()),
+            new_key_file: if self.is_key_new { key_file } else { None },
             backup: manifest.clone().describe(&backup),
         }
     }
@@ -179,7 +198,11 @@ impl DirectoryStore {
             (file, None)
         } else {
             let (plain, input) = io::pipe()?;
-            let (passphrase, kind) = (self.passphrase.clone(), self.kind);
+            let passphrase = self.passphrase.clone();
+            let kind = match self.key_file {
+                Some(_) => PassphraseKind::Generated,
+                None => PassphraseKind::Given,
+            };
             // A blocking task of the runtime would stop the virtual clock of tests.
             let thread =
                 std::thread::spawn(move || openpgp::encrypt(plain, file, &passphrase, kind));
@@ -262,11 +285,11 @@ impl Pending {
         temporary.as_file().sync_all()?;
         let written = Held::open(temporary.path())?;
         let sha256 = checksum(written.clone())?;
-        details.extend(prove(&written, &store.passphrase)?);
+        details.extend(prove(&written, &store.passphrase, &details)?);
         let is_new = manifest.parts.is_empty();
-        if is_new && store.kind == PassphraseKind::Generated {
+        if let Some(path) = &store.key_file {
             // Write the key first, because the backup is useless without it.
-            write_key(&key_file(&backup), &store.passphrase)?;
+            key::ensure_stored(path, &store.passphrase)?;
         }
         match is_new {
             true => temporary
@@ -301,60 +324,75 @@ fn rename_if_absent(file: NamedTempFile, path: &Path) -> io::Result<std::fs::Fil
 }
 
 /// Returns the details that the proof of a new file adds to the manifest.
-fn prove(file: &Held, passphrase: &SecretString) -> io::Result<Details> {
+fn prove(file: &Held, passphrase: &SecretString, known: &Details) -> io::Result<Details> {
     let proved = match proof::is_encrypted(file)? {
-        true => proof::prove(file, Some(passphrase)).map_err(|flaw| flaw.to_string()),
+        true => proof::prove(file, Some(passphrase), known).map_err(|flaw| flaw.to_string()),
         false => Err("it is not encrypted in a known format".to_owned()),
     };
-    Ok(proved.unwrap_or_else(|reason| [(UNPROVED.to_owned(), reason)].into()))
-}
-
-fn write_key(path: &Path, key: &SecretString) -> io::Result<()> {
-    let mut file = localfile::create_new(path, std::fs::File::options().write(true))?;
-    writeln!(file, "{}", key.expose_secret())?;
-    file.sync_all()
+    match proved {
+        Ok(details) => Ok(details),
+        // Only launchpad reads the copy of a swarm, and the next attempt may get a sound one.
+        Err(reason) if known.contains_key(SWARM_INDEX) => {
+            Err(io::Error::new(io::ErrorKind::InvalidData, reason))
+        }
+        Err(reason) => Ok([(UNPROVED.to_owned(), reason)].into()),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use secrecy::ExposeSecret as _;
+
     use super::*;
 
+    fn store(directory: &Path, protection: Protection) -> Arc<dyn BackupStore> {
+        let backups = directory.join("backups");
+        open(backups, Vec::new(), protection, Timestamp::UNIX_EPOCH).store
+    }
+
+    fn with_key(directory: &Path) -> Arc<dyn BackupStore> {
+        store(directory, Protection::Key(directory.join("backup.key")))
+    }
+
+    async fn back_up(store: &dyn BackupStore) -> io::Result<SavedBackup> {
+        let writer = store.open(Origin::default(), Details::new()).await?;
+        writer.keep().await
+    }
+
     #[tokio::test]
-    async fn backups_in_the_same_second_get_different_names() {
+    async fn backups_in_the_same_second_get_different_names_and_one_key() {
         let directory = tempfile::tempdir().unwrap();
-        let mut files = Vec::new();
+        let first = back_up(&*with_key(directory.path())).await.unwrap();
+        let key = std::fs::read_to_string(first.new_key_file.unwrap()).unwrap();
+        let later = with_key(directory.path());
 
-        for kind in [PassphraseKind::Given, PassphraseKind::Generated] {
-            let store = DirectoryStore {
-                directory: directory.path().to_owned(),
-                passphrase: generate(),
-                kind,
-                refusal: None,
-                kept: Arc::default(),
-            };
-            let writer = store.open(Origin::default(), Details::new()).await.unwrap();
-            files.push(PathBuf::from(writer.keep().await.unwrap().backup.file));
-        }
+        let second = back_up(&*later).await.unwrap();
 
-        assert!(files[0] < files[1], "{files:?}");
-        assert!(!key_file(&files[0]).exists() && key_file(&files[1]).exists());
+        assert!(first.backup.file < second.backup.file);
+        assert_eq!(second.new_key_file, None);
+        assert_eq!(later.passphrase().expose_secret(), key.trim_end());
+    }
+
+    #[tokio::test]
+    async fn no_backup_is_kept_if_another_run_has_stored_another_key() {
+        let directory = tempfile::tempdir().unwrap();
+        let slower = with_key(directory.path());
+        back_up(&*with_key(directory.path())).await.unwrap();
+
+        let error = back_up(&*slower).await.unwrap_err();
+
+        assert!(error.to_string().contains("has changed"), "{error}");
+        assert_eq!(crate::list(&[directory.path().join("backups")]).len(), 1);
     }
 
     #[tokio::test]
     async fn only_a_generated_key_is_derived_quickly() {
         /// The position of the coded count in a message of `openpgp::encrypt`.
         const COUNT: usize = 14;
-        for (given, count) in [(Some("guessable".into()), 224), (None, 96)] {
-            let directory = tempfile::tempdir().unwrap();
-            let store = open(
-                directory.path().to_owned(),
-                Vec::new(),
-                Ok(given.as_ref()),
-                Timestamp::UNIX_EPOCH,
-            )
-            .store;
-            let mke = store.open(Origin::default(), Details::new()).await.unwrap();
-            let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
+        let directory = tempfile::tempdir().unwrap();
+        let given = store(directory.path(), Protection::Passphrase("guessable".into()));
+        for (store, count) in [(given, 224), (with_key(directory.path()), 96)] {
+            let backup = PathBuf::from(back_up(&*store).await.unwrap().backup.file);
 
             let swarm = store.open_part(Part::Swarm, Details::new()).await.unwrap();
             swarm.keep().await.unwrap();
@@ -367,13 +405,7 @@ mod tests {
     #[tokio::test]
     async fn a_part_is_removed_if_the_manifest_cannot_list_it() {
         let directory = tempfile::tempdir().unwrap();
-        let store = open(
-            directory.path().to_owned(),
-            Vec::new(),
-            Ok(None),
-            Timestamp::UNIX_EPOCH,
-        )
-        .store;
+        let store = with_key(directory.path());
         let mke = store.open(Origin::default(), Details::new()).await.unwrap();
         let backup = PathBuf::from(mke.keep().await.unwrap().backup.file);
         let manifest = crate::manifest::manifest_file(&backup);
@@ -400,42 +432,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_key_of_a_killed_run_does_not_block_the_next_backup() {
+    async fn an_unreadable_key_is_not_replaced() {
         let directory = tempfile::tempdir().unwrap();
-        let left = key_file(&directory.path().join(file_name(&Origin::default())));
-        std::fs::write(&left, "old\n").unwrap();
-        let store = open(
-            directory.path().to_owned(),
-            Vec::new(),
-            Ok(None),
-            Timestamp::UNIX_EPOCH,
-        )
-        .store;
+        std::fs::write(directory.path().join("backup.key"), "two\nlines\n").unwrap();
 
-        let writer = store.open(Origin::default(), Details::new()).await.unwrap();
-        let saved = writer.keep().await.unwrap();
+        let error = back_up(&*with_key(directory.path())).await.unwrap_err();
 
-        assert_ne!(PathBuf::from(saved.key_file.unwrap()), left);
-    }
-
-    #[tokio::test]
-    async fn an_unreadable_passphrase_is_not_replaced_by_a_key() {
-        let directory = tempfile::tempdir().unwrap();
-        let store = open(
-            directory.path().to_owned(),
-            Vec::new(),
-            Err("missing".into()),
-            Timestamp::UNIX_EPOCH,
-        )
-        .store;
-
-        let error = store
-            .open(Origin::default(), Details::new())
-            .await
-            .err()
-            .unwrap();
-
-        assert_eq!(error.to_string(), "missing");
+        assert!(error.to_string().contains("cannot read the key"), "{error}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use product::archive::stored_backup::{Details, SWARM_ADDRESS, SWARM_EXPIRES};
-use product::backup::swarm::{certificate_expiry, certificate_node};
+use product::backup::certificate::{certificate_expiry, certificate_node};
 use serde_json::Value;
 
 /// The content of the files that describe the backed-up manager. A missing one is empty.

@@ -11,9 +11,7 @@ use product::backup::store::{BackupSource, VerifiedBackup};
 use secrecy::SecretString;
 
 use crate::held::Held;
-use crate::manifest::{
-    Manifest, checksum, key_file, main_file, manifest_file, origin_of_file, part_file,
-};
+use crate::manifest::{Manifest, checksum, main_file, manifest_file, origin_of_file, part_file};
 use crate::proof::{self, Flaw, Stream};
 use crate::{openpgp, passphrase};
 
@@ -101,7 +99,7 @@ impl Checked {
             // The checksum shows that such a file is what the vendor's tool has written.
             let is_known = details.contains_key(UNPROVED);
             let passphrase = passphrase.as_ref().filter(|_| file.is_encrypted);
-            match proof::prove(&file.held, passphrase) {
+            match proof::prove(&file.held, passphrase, details) {
                 Ok(shown) => details.extend(shown),
                 Err(flaw @ (Flaw::Damaged(_) | Flaw::WrongPassphrase)) if !is_known => {
                     return Err(damaged(&path, &flaw.to_string()));
@@ -146,14 +144,10 @@ pub fn damage(backup: &str) -> Option<String> {
     Some(source.to_string())
 }
 
-/// Returns whether the key beside a backup, or else `given`, is its passphrase. Reads only its start.
-pub fn is_unlocked(backup: &Path, given: Option<&SecretString>) -> bool {
-    let key = Held::open(&key_file(backup))
-        .and_then(|file| io::read_to_string(file.take(passphrase::MAX_PASSPHRASE_LEN as u64)));
-    let key = key.ok().map(SecretString::from);
-    let mut known = key.iter().chain(given).map(passphrase::normalised);
-    Held::open(backup)
-        .is_ok_and(|file| known.any(|one| !openpgp::is_wrong_passphrase(file.clone(), &one)))
+/// Returns whether a passphrase may be that of a backup. Reads only its start.
+pub fn is_unlocked(backup: &Path, given: &SecretString) -> bool {
+    let passphrase = passphrase::normalised(given);
+    Held::open(backup).is_ok_and(|file| !openpgp::is_wrong_passphrase(file, &passphrase))
 }
 
 impl File {

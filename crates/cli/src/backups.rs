@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use backups::{Checked, Unusable};
+use backups::{Checked, Protection, Unusable};
 use config::{Config, Suggest};
 use product::archive::stored_backup::{MSR_VERSION, Part, StoredBackup};
 use product::backup::store::{Backups, VerifiedBackup};
@@ -23,6 +23,7 @@ pub(crate) use self::places::{directory, is_bare_name, locate, searched};
 use crate::error::CliError;
 use crate::options::{BackupOptions, SourceOptions};
 use crate::signals::interruptible;
+use crate::state::{self, State};
 use crate::world::World;
 
 /// Whether to prompt for a missing passphrase.
@@ -55,17 +56,44 @@ pub(crate) async fn prepare(
     if matches!(given, Ok(None)) && prompt == Prompt::Allowed {
         given = Ok(passphrase::ask_for_new(world).await?);
     }
-    let given = given.as_ref().map(Option::as_ref).map_err(Clone::clone);
+    let protection = match given {
+        Ok(Some(passphrase)) => Protection::Passphrase(passphrase),
+        Ok(None) => without_passphrase(world, config, options),
+        Err(reason) => Protection::Missing {
+            reason,
+            remedy: "provide that file, or name another with `--passphrase-file`",
+        },
+    };
     let stored = list(world, config, options);
     Ok(Backups {
         searched: Some(searched(world, config, options)),
         ..backups::open(
             directory(world, config, options),
             stored,
-            given,
+            protection,
             (world.now)(),
         )
     })
+}
+
+/// Returns the generated key of the cluster, unless that could be lost, or leave with the backups.
+fn without_passphrase(world: &World, config: &Config, options: &BackupOptions) -> Protection {
+    let key = State::of(world, config).map(|state| state.backup_key());
+    let reason = match (key, places::chosen(world, config, options)) {
+        (None, _) => "there is no home directory for a generated key",
+        (Some(key), Some(chosen)) if key.starts_with(&chosen) => {
+            "a generated key would be in the backup directory"
+        }
+        (Some(_), Some(_)) if !world.ask.is_possible() => {
+            "a generated key would be only in the home directory, which may not outlive this job"
+        }
+        (Some(key), _) => return Protection::Key(key),
+    };
+    Protection::Missing {
+        reason: format!("the backup needs a passphrase, because {reason}"),
+        remedy: "pass `--passphrase-file`, or set `spec.backup.passphraseFile` or \
+                 `MKE_BACKUP_PASSPHRASE`",
+    }
 }
 
 /// Returns the fresh backups that an upgrade may rely on, and whose passphrase this run has.
@@ -86,10 +114,15 @@ pub(crate) async fn unlocked(
     let is_of_other_release = |one: &StoredBackup| {
         one.origin.version != mke.version.as_str() || one.detail(Part::Msr, MSR_VERSION) != msr
     };
+    let keys = state::backup_keys(world.home.as_deref());
+    let is_unlocked = |file: &Path| {
+        given.iter().any(|it| backups::is_unlocked(file, it))
+            || backups::find_key(file, &keys).is_some()
+    };
     let found = backups.stored.iter().filter(|one| {
         one.origin.created >= backups.fresh_since
             && is_of_other_release(one)
-            && backups::is_unlocked(Path::new(&one.file), given.as_ref())
+            && is_unlocked(Path::new(&one.file))
     });
     Ok(found.map(|one| one.file.clone()).collect())
 }

@@ -27,6 +27,7 @@ const ROOT: &str = ".mirantis-launchpad";
 const CLUSTERS: &str = "cluster";
 const DRILLS: &str = "drill";
 const BACKUPS: &str = "backups";
+const BACKUP_KEY: &str = "backup.key";
 const MARKER: &str = ".drill";
 
 /// The start of the addresses at which a fleet listens by default.
@@ -92,6 +93,11 @@ impl State {
         own.join(BACKUPS)
     }
 
+    /// Returns the file of the generated key for new backups.
+    pub(crate) fn backup_key(&self) -> PathBuf {
+        self.backups().with_file_name(BACKUP_KEY)
+    }
+
     /// Returns the default directories for the backups of all names. See [`owns_backup`].
     pub(crate) fn backups_of_all_names(&self) -> Vec<PathBuf> {
         let mut parents = vec![self.root.join(CLUSTERS)];
@@ -114,6 +120,15 @@ impl State {
 /// Returns the name of a drill beside its real namesake. No cluster can have a colon in its name.
 pub(crate) fn drill_name(name: &str) -> String {
     format!("{name}:drill")
+}
+
+/// Returns the generated keys of all clusters and drills. A backup keeps its key through a rename.
+pub(crate) fn backup_keys(home: Option<&Path>) -> Vec<PathBuf> {
+    let roots = home.iter().map(|home| home.join(ROOT));
+    let parents = roots.flat_map(|root| [root.join(CLUSTERS), root.join(DRILLS)]);
+    let entries = parents.flat_map(fs::read_dir).flatten().flatten();
+    let keys = entries.map(|entry| entry.path().join(BACKUP_KEY));
+    keys.filter(|key| key.exists()).collect()
 }
 
 /// Returns the runs of all clusters and drills, newest first.

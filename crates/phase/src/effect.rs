@@ -32,6 +32,8 @@ pub enum Effect {
     /// Makes the target node a worker.
     Demotes,
     ForcesSwarm,
+    /// Restarts the only manager of a forced swarm, which has no majority left to lose.
+    RestartsForced,
     LoadsImages,
     BacksUp,
     InstallsMke,

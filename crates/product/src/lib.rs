@@ -33,6 +33,7 @@
 //! | [`msr`] | MKE | MSR: replicas, install, upgrade, repair, removal |
 //! | `kubernetes` | MKE | the client for the Kubernetes API |
 //! | [`workloads`] | all | keeps services, pods and containers available while their hosts are down |
+//! | `swarm_backup` | all | copies the state of a running manager |
 //! | [`overlay`] | all | tests the network of a running swarm |
 //! | `baseline` | all | what has worked on a host before its maintenance must work afterwards |
 //! | [`drain`] | all | drains nodes, and returns them to service |
@@ -82,6 +83,7 @@ pub mod server_certificate;
 pub mod status;
 pub mod support_bundle;
 pub mod swarm;
+mod swarm_backup;
 pub mod tool;
 pub mod tunnel;
 mod turn;

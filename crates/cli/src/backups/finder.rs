@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use backups::{Checked, MAX_PASSPHRASE_LEN, key_file, passphrase_in};
+use backups::{Checked, find_key, is_unlocked};
 use config::Config;
 use product::archive::stored_backup::StoredBackup;
 use product::backup::store::VerifiedBackup;
@@ -16,12 +16,15 @@ use tokio::task::spawn_blocking;
 
 use crate::error::CliError;
 use crate::options::BackupOptions;
+use crate::state;
 use crate::world::{Ask, World};
 
 struct Finder {
     config: Config,
     directories: Vec<PathBuf>,
     passphrase: Option<SecretString>,
+    /// Has the generated keys, of which this run may add one.
+    home: Option<PathBuf>,
     ask: Arc<dyn Ask>,
     display: PauseHandle,
 }
@@ -36,12 +39,14 @@ pub(crate) async fn finder(
     let passphrase = super::passphrase::known(world, &config.backup, options).await?;
     let passphrase = passphrase.ok().flatten().map(|(passphrase, _)| passphrase);
     let ask = Arc::clone(&world.ask);
+    let home = world.home.clone();
     let config = config.clone();
     Ok(|display| {
         Arc::new(Finder {
             config,
             directories,
             passphrase,
+            home,
             ask,
             display,
         }) as _
@@ -56,11 +61,12 @@ impl BackupFinder for Finder {
 
     async fn verify(&self, file: &str) -> Result<VerifiedBackup, Box<dyn Error + Send + Sync>> {
         let path = PathBuf::from(file);
-        let key = key_file(&path);
+        let fits = self.passphrase.iter().any(|it| is_unlocked(&path, it));
+        let key = find_key(&path, &state::backup_keys(self.home.as_deref()));
         let checked = spawn_blocking(move || Checked::of(&path)).await??;
         // A backup with a generated key was not made with the given passphrase.
-        let passphrase = if key.is_file() {
-            passphrase_in(&textfile::read(&key, MAX_PASSPHRASE_LEN)?).map(SecretString::from)
+        let passphrase = if let (Some((key, _)), false) = (key, fits) {
+            Some(key)
         } else if self.passphrase.is_some() {
             self.passphrase.clone()
         } else {

@@ -62,10 +62,14 @@ impl Retention {
     }
 
     /// Names the backups that [`Self::prune`] would remove after a complete backup.
-    pub(crate) fn preview(&self, world: &mut World, hosts: &Hosts, with_swarm: bool) {
+    pub(crate) fn preview(&self, world: &mut World, hosts: &Hosts) {
         let version = hosts.cluster.mke_version().unwrap_or_default();
-        let parts = [Part::main_of(hosts.run.config.stack()), Part::Msr].into_iter();
-        let parts = parts.chain(with_swarm.then_some(Part::Swarm));
+        let parts = [
+            Part::main_of(hosts.run.config.stack()),
+            Part::Msr,
+            Part::Swarm,
+        ]
+        .into_iter();
         let new = StoredBackup {
             file: String::new(),
             origin: origin(hosts, version, Reason::Requested),

@@ -12,6 +12,7 @@ use crate::error::CliError;
 use crate::input::reading;
 use crate::options::BackupOptions;
 use crate::signals::interruptible;
+use crate::state;
 use crate::world::World;
 
 /// Environment variable for the backup passphrase.
@@ -38,6 +39,8 @@ pub(super) async fn given(
             Err(error @ CliError::Interrupted(_)) => return Err(error),
             Err(error) => Err(format!("`spec.backup.passphraseFile`: {}", chain(&error))),
         },
+        // A rehearsal stores no key, and its hosts have no secrets.
+        (None, None) if !world.policy.stores_results => Ok(Some("rehearsed".into())),
         (None, None) => Ok(variable(world)),
     };
     Ok(options.passphrase.get_or_init(|| given).clone())
@@ -82,7 +85,7 @@ fn variable(world: &mut World) -> Option<SecretString> {
         world.warn(
             CheckId::BackupPassphrase,
             format!("`{VARIABLE}` is empty, and is ignored"),
-            Some("set it: without a passphrase, a new backup gets a generated key that is stored beside it"),
+            Some("set it: without a passphrase, a new backup gets a generated key"),
         );
         return None;
     }
@@ -108,7 +111,7 @@ async fn read(world: &mut World, path: &Path) -> Result<SecretString, CliError> 
 
 /// Asks twice for the passphrase of a new backup, because a typo would lock it for good.
 pub(super) async fn ask_for_new(world: &mut World) -> Result<Option<SecretString>, CliError> {
-    let question = "Passphrase for the backup (empty: generate a key): ";
+    let question = "Passphrase for the backup (empty: use a generated key): ";
     let Some(first) = ask(world, question).await? else {
         return Ok(None);
     };
@@ -138,24 +141,31 @@ pub(super) async fn find(
     settings: &config::Backup,
     options: &BackupOptions,
 ) -> Result<(SecretString, String), CliError> {
-    let key = backups::key_file(backup);
-    // The configured passphrase does not apply to a backup that was made with a generated key.
-    let known = match key.exists() && configured(world, settings, options).is_some() {
-        true => Ok(None),
-        false => known(world, settings, options).await?,
+    let known = known(world, settings, options).await?;
+    // A given passphrase does not apply to a backup that was made with a generated key.
+    let is_other = |(given, _): &(SecretString, String)| {
+        options.passphrase_file.is_none() && !backups::is_unlocked(backup, given)
     };
+    if known.iter().flatten().all(is_other)
+        && let Some((key, file)) =
+            backups::find_key(backup, &state::backup_keys(world.home.as_deref()))
+    {
+        return Ok((key, within(&file)));
+    }
     let why = match known {
         Ok(Some(found)) => return Ok(found),
         Ok(None) => String::new(),
         Err(why) => format!(" ({why})"),
     };
-    if key.exists() {
-        return Ok((read(world, &key).await?, within(&key)));
+    // Its error says more than a prompt.
+    let beside = backups::key_file(backup);
+    if beside.exists() {
+        return Ok((read(world, &beside).await?, within(&beside)));
     }
     match ask(world, "Passphrase of the backup: ").await? {
         Some(answer) => Ok((answer, "that you entered".to_owned())),
         None => Err(CliError::Usage(format!(
-            "the backup `{}` needs its passphrase{why}: pass `--passphrase-file`, or set `{}`",
+            "the backup `{}` needs its passphrase or its key{why}: pass `--passphrase-file`, or set `{}`",
             backup.display(),
             VARIABLE
         ))),

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use config::Stack;
 use config::{Config, Host, Reads, Role};
 use phase::{Ending, HostId, Mode};
 use product::archive::stored_backup::{Part, StoredBackup};
@@ -22,8 +21,8 @@ use crate::options::{
     BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
     check_id, duration,
 };
+use crate::run::outcome;
 use crate::run::session::{self, Request};
-use crate::run::{consent, outcome};
 use crate::world::World;
 
 #[derive(Debug, Clone, Args)]
@@ -34,11 +33,11 @@ pub(crate) struct BackupArguments {
     /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
     pub(crate) path: Option<String>,
-    /// Include the state of the swarm; this stops the engine of one manager for a moment (implied by `kind: swarm`)
-    #[arg(long)]
+    /// Has no effect, because every backup includes the swarm
+    #[arg(long, hide = true)]
     pub(crate) swarm: bool,
-    /// Skip the confirmation of `--swarm`; required without a terminal
-    #[arg(long, short = 'y')]
+    /// Has no effect, because a backup needs no confirmation
+    #[arg(long, short = 'y', hide = true)]
     pub(crate) yes: bool,
     /// Timeout for the whole run (`90s`, `30m`, `1h30m`; 0 for no limit)
     #[arg(long, value_name = "TIME", value_parser = duration)]
@@ -97,13 +96,6 @@ pub(crate) async fn run(world: &mut World, arguments: &BackupArguments) -> Resul
 async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, CliError> {
     let config = configuration::load(world, &arguments.cluster, Reads::Backups).await?;
     let stack = config.stack();
-    let with_swarm = arguments.swarm || !stack.has(Stack::Mke);
-    let asks = with_swarm && !arguments.dry_run && !arguments.yes;
-    let confirm_policy = consent::required(
-        world,
-        asks,
-        "a backup of the swarm stops the engine of a manager",
-    )?;
     let (mode, prompt) = match arguments.dry_run {
         true => (Mode::Plan, Prompt::Never),
         false => (Mode::Run, Prompt::Allowed),
@@ -119,7 +111,6 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     let mut request = Request {
         run: Some(&options),
         mode,
-        confirm_policy,
         clean_up: true,
         notify: arguments.notify.notify.as_deref(),
         backups: Some(&backups),
@@ -128,13 +119,13 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
 
     let has_choice = config.managers().count() > 1;
     request.inputs.optional = optional_hosts(&config, |_, _| has_choice);
-    let phases = |connecting| backup(stack, connecting, backups.clone(), with_swarm);
+    let phases = |connecting| backup(stack, connecting, backups.clone());
     let finished = session::run(world, &request, config, phases).await?;
     let hosts = &finished.report.hosts;
     if finished.report.ending == Ending::Planned {
         outcome::print_plan(world, &finished, &arguments.print)?;
         if let Some(retention) = &retention {
-            retention.preview(world, hosts, with_swarm);
+            retention.preview(world, hosts);
         }
     }
     for SavedBackup { backup: kept, .. } in backups.store.kept() {

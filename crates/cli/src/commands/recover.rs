@@ -35,6 +35,9 @@ pub(crate) struct RecoverArguments {
     /// [default: a new backup of the survivor, or the newest]
     #[arg(long = "backup", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
+    /// Restore MKE even if its current data cannot be backed up
+    #[arg(long)]
+    pub(crate) no_backup: bool,
     #[command(flatten)]
     pub(crate) source: SourceOptions,
     #[command(flatten)]
@@ -58,6 +61,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
         let sources = Sources {
             chosen,
             allows_foreign: arguments.source.allow_foreign,
+            skips_backup: arguments.no_backup,
             finder: finder(display),
         };
         recover(stack, connecting, store.clone(), sources)

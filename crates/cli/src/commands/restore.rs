@@ -27,7 +27,7 @@ pub(crate) struct RestoreArguments {
     /// Path of a backup, or a name that `backup list` shows
     #[arg(value_name = "BACKUP")]
     pub(crate) file: PathBuf,
-    /// Also restore the swarm, on new hosts; the backup must have been made with `--swarm` (implied by `kind: swarm`)
+    /// Also restore the swarm, on new hosts (implied by `kind: swarm`)
     #[arg(long)]
     pub(crate) swarm: bool,
     /// Also restore the MSR metadata, after MKE; volumes with images are kept

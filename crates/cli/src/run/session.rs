@@ -333,14 +333,18 @@ fn save_generated_password(world: &mut World, run: &Run) {
 
 /// Prints the paths of the saved backups and their key files.
 fn print_backups(world: &mut World, backups: &Backups) {
-    for SavedBackup { backup, key_file } in backups.store.kept() {
+    for SavedBackup {
+        backup,
+        new_key_file,
+    } in backups.store.kept()
+    {
         let version = backup.origin.mke_version();
         let subject = version.map_or("the swarm".to_owned(), |version| format!("MKE {version}"));
         world.inform(&format!("The backup of {subject} is in `{}`", backup.file));
-        if let Some(key_file) = key_file {
+        if let Some(key_file) = new_key_file {
             world.say(&format!(
-                "Its passphrase was generated and is in `{key_file}`: store it separately from the \
-                 backup"
+                "A key was generated for the backups of this cluster, and a restore needs it: keep a \
+                 copy of `{key_file}` on another machine, apart from the backups"
             ));
         }
     }

@@ -19,7 +19,6 @@ pub enum Suggest<'a> {
         host: &'a str,
     },
     Backup,
-    BackUpSwarm,
     /// With a placeholder for the host to download on.
     Bundle,
     CheckPorts,
@@ -101,7 +100,7 @@ impl Suggest<'_> {
             Self::Apply => ("apply", vec![]),
             Self::ApplyOnly { host } => ("apply", option("only", host)),
             Self::Backup => ("backup", vec![]),
-            Self::BackUpSwarm => ("backup", owned(&["--swarm"])),
+
             Self::Bundle => ("bundle", option("from", "HOST")),
             Self::CheckSettings => ("check settings", vec![]),
             Self::CheckPorts => ("check ports", vec![]),

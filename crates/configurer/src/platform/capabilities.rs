@@ -17,6 +17,8 @@ pub struct Capabilities {
     pub tests_ports: bool,
     /// Whether the host can copy images from and to other hosts.
     pub shares_images: bool,
+    /// Whether a restore can look for volumes and bind sources on the host.
+    pub finds_storage: bool,
     /// Whether the login user may lack access to the engine's socket.
     pub restricts_engine_socket: bool,
     /// Whether MKE runs the kubelet in a container.
@@ -36,6 +38,7 @@ pub(crate) const LINUX: Capabilities = Capabilities {
     install_reboots: false,
     tests_ports: true,
     shares_images: true,
+    finds_storage: true,
     restricts_engine_socket: true,
     has_kubelet_container: true,
     rename_command: "hostnamectl set-hostname",
@@ -52,6 +55,7 @@ pub(crate) const WINDOWS: Capabilities = Capabilities {
     tests_ports: false,
     // Copying requires Linux tools.
     shares_images: false,
+    finds_storage: false,
     restricts_engine_socket: false,
     has_kubelet_container: false,
     rename_command: "Rename-Computer -Restart -NewName …",

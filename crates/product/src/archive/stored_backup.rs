@@ -59,6 +59,12 @@ pub const SWARM_POOLS: &str = "pools";
 pub const SWARM_SUBNET_SIZE: &str = "subnet_size";
 /// The detail of the part `Swarm` that holds the expiry of the node's certificate, in Unix seconds.
 pub const SWARM_EXPIRES: &str = "expires";
+/// The detail of the part `Swarm` that holds the last committed index of its raft log. Manifests
+/// before 0.9 lack it.
+pub const SWARM_INDEX: &str = "index";
+/// The detail of the part `Swarm` that lists the services with local storage, as JSON. Absent if
+/// there are none, and before 0.9.
+pub const SWARM_STORAGE: &str = "storage";
 /// The detail of any part that says why launchpad could not read it when it was made.
 pub const UNPROVED: &str = "unproved";
 

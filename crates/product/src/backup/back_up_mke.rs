@@ -11,11 +11,11 @@ use phase::{
 };
 use serde::Serialize;
 
-use crate::archive::stored_backup::{MSR_VERSION, Part, Reason, StoredBackup, UNPROVED};
-use crate::backup::image;
+use crate::archive::stored_backup::{MSR_VERSION, Part, Reason, StoredBackup};
 use crate::backup::origin::origin;
 use crate::backup::store::Backups;
 use crate::backup::stream::take;
+use crate::backup::{completeness, image};
 use crate::catalogue::Catalogue;
 use crate::catalogue::lineage::RESTORED_FROM;
 use crate::check_id::CheckId;
@@ -75,6 +75,9 @@ fn candidates<'a>(fresh_since: i64, hosts: &'a Hosts) -> Vec<(&'a StoredBackup, 
     });
     let problem = |found: &'a StoredBackup| match catalogue.is_from_future(found) {
         true => Some("the time in its name is in the future"),
+        false if found.unproved().is_some() && !hosts.run.skips(CheckId::BackupUnproved) => {
+            Some("it is unproved")
+        }
         false => found.damage.as_deref(),
     };
     fresh.map(|found| (found, problem(found))).collect()
@@ -100,11 +103,9 @@ fn usable(fresh_since: i64, hosts: &Hosts) -> Option<&StoredBackup> {
     found.map(|(found, _)| found)
 }
 
-/// Returns whether an upgrade needs no warning to rely on a backup. If an earlier attempt has made an
-/// unproved one, it has warned then.
+/// Returns whether an upgrade needs no warning to rely on a backup.
 fn is_reliable(run: &Run, backup: &StoredBackup) -> bool {
     run.inputs.unlocked_backups.contains(&backup.file)
-        && (backup.unproved().is_none() || backup.origin.reason == Reason::Upgrade)
 }
 
 fn reliance(backup: &StoredBackup, file: &str) -> String {
@@ -130,17 +131,13 @@ pub(crate) fn reuse_notice(hosts: &Hosts) -> Option<String> {
 /// Warns of a doubtful backup that an upgrade relies on or, if there is none, of the ignored files.
 fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
     if let Some(found) = usable(backups.fresh_since, hosts) {
-        let check = match found.unproved() {
-            _ if is_reliable(&hosts.run, found) => return Vec::new(),
-            Some(_) => "check that `gpg --decrypt FILE | tar --list` reads it",
-            None => {
-                "this run lacks its passphrase: set `MKE_BACKUP_PASSPHRASE`, or pass `--passphrase-file`"
-            }
-        };
+        if is_reliable(&hosts.run, found) {
+            return Vec::new();
+        }
         // Another `backup` would be no fix: it gets the same warning if its passphrase is typed.
-        let hint = format!(
-            "{check}. To have `apply` make a new backup instead, move this one to another directory"
-        );
+        let hint = "this run lacks its passphrase: set `MKE_BACKUP_PASSPHRASE`, or pass \
+                    `--passphrase-file`. To have `apply` make a new backup instead, move this one \
+                    to another directory";
         return vec![CheckId::BackupReused.warning(None, reliance(found, &found.file), hint)];
     }
     let all = candidates(backups.fresh_since, hosts).into_iter();
@@ -152,21 +149,11 @@ fn existing(backups: &Backups, hosts: &Hosts) -> Vec<Finding> {
     ignored.collect()
 }
 
-/// Warns if launchpad could not read the part that it has just stored.
-pub(crate) fn warn_if_unproved(cx: &Context<ClusterDomain>, backup: &StoredBackup, part: Part) {
-    if let Some(reason) = backup.detail(part, UNPROVED) {
-        let message =
-            format!("the backup of {part} was saved, but could not be verified: {reason}");
-        let hint = "check that `gpg --decrypt FILE | tar --list` reads it. A restore needs `--allow-unproved`";
-        cx.warn(None, message, Some(hint));
-    }
-}
-
 /// Explains that a restore stops because the backup of a working `product` has failed.
 pub(crate) fn unwaived(failure: Failure, product: &str) -> Failure {
     let advice = failure.hint.as_deref().unwrap_or("run again");
     let hint = format!(
-        "{product} may still be working, so it was not changed: {advice}. To replace it without a \
+        "{product} has data that is not saved, so it was not changed: {advice}. To replace it without a \
          backup, run the same command with `--no-backup`"
     );
     failure.hint(hint)
@@ -213,13 +200,29 @@ impl BackUpMke {
     ) -> Result<(), Failure> {
         let backups = self.backups.as_ref();
         let backups = backups.ok_or_else(|| Failure::new("backups are disabled"))?;
+        if self.reason == Reason::Requested {
+            completeness::expect(hosts, backups);
+        }
         let (manager, image) = image::provide(cx, hosts, chosen, version).await?;
         let selinux = hosts[manager].facts.system.selinux_enforcing;
         let origin = origin(hosts, version, self.reason);
         let kept = take(cx, manager, &image, origin, selinux, &*backups.store).await?;
         cx.progress(chosen, format!("the backup is in `{}`", kept.backup.file));
-        warn_if_unproved(cx, &kept.backup, Part::Mke);
-        Ok(())
+        self.require_proof(cx, &kept.backup, Part::Mke)
+    }
+
+    /// Fails if a part is unproved, and the run is about to change what it holds. `backup` fails
+    /// only after its other parts.
+    pub(crate) fn require_proof(
+        &self,
+        cx: &Context<ClusterDomain>,
+        backup: &StoredBackup,
+        part: Part,
+    ) -> Result<(), Failure> {
+        match completeness::unproved(backup, part) {
+            Some(failure) if self.reason != Reason::Requested => cx.enforce(None, failure),
+            Some(_) | None => Ok(()),
+        }
     }
 }
 
@@ -327,7 +330,11 @@ impl Check<ClusterDomain> for BackUpMke {
         let mut found = match due {
             None if self.reason == Reason::Requested => nothing_to_back_up(hosts),
             Some(_) if self.reason == Reason::Requested => {
-                let found = [stale_copy(hosts), cluster_name::finding(hosts)];
+                let found = [
+                    stale_copy(hosts),
+                    cluster_name::finding(hosts),
+                    completeness::autolock(hosts),
+                ];
                 found.into_iter().flatten().collect()
             }
             Some(_) | None => match &self.backups {

@@ -37,15 +37,17 @@ pub trait BackupStore: Send + Sync {
 pub trait BackupWriter: Send {
     async fn write(&mut self, piece: &[u8]) -> io::Result<()>;
 
-    /// Tries to read the completed part as an archive, and moves it to its final location.
+    /// Tries to read the completed part as an archive, and moves it to its final location. The
+    /// copy of a swarm is discarded with `InvalidData` unless its log is intact, and reaches the index
+    /// in its details.
     async fn keep(self: Box<Self>) -> io::Result<SavedBackup>;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedBackup {
     pub backup: StoredBackup,
-    /// The file that holds the passphrase, if the passphrase was generated.
-    pub key_file: Option<String>,
+    /// The file of its key, if this run has generated that.
+    pub new_key_file: Option<String>,
 }
 
 /// A backup whose files are open, and were read to their ends.
@@ -135,8 +137,16 @@ pub struct Backups {
 }
 
 impl Backups {
+    /// Returns whether no backup can be stored.
+    pub(crate) fn is_blocked(&self) -> bool {
+        matches!(
+            self.obstacle,
+            Some(Obstacle::Directory(_) | Obstacle::Passphrase { .. })
+        )
+    }
+
     /// Reports the obstacle. `or_skip` ends the hints of errors.
-    pub(super) fn finding(&self, run: &Run, or_skip: &str) -> Option<Finding> {
+    pub(crate) fn finding(&self, run: &Run, or_skip: &str) -> Option<Finding> {
         Some(match self.obstacle.as_ref()? {
             Obstacle::Directory(message) => {
                 let hint = format!("choose another directory with `--backup-dir`{or_skip}");
@@ -147,14 +157,12 @@ impl Backups {
                 CheckId::BackupDirectory.warning(None, message, hint)
             }
             // The reviewer of a plan need not have the passphrase.
-            Obstacle::Passphrase(message) if run.inputs.is_dry_run => {
-                let hint = "the run itself needs that file, or `--passphrase-file`";
-                CheckId::BackupPassphrase.warning(None, message, hint)
+            Obstacle::Passphrase { reason, remedy } if run.inputs.is_dry_run => {
+                let hint = format!("for the run itself, {remedy}");
+                CheckId::BackupPassphrase.warning(None, reason, hint)
             }
-            Obstacle::Passphrase(message) => {
-                let hint =
-                    format!("provide that file, or name another with `--passphrase-file`{or_skip}");
-                CheckId::BackupPassphrase.error(None, message, hint)
+            Obstacle::Passphrase { reason, remedy } => {
+                CheckId::BackupPassphrase.error(None, reason, format!("{remedy}{or_skip}"))
             }
         })
     }
@@ -165,8 +173,11 @@ impl Backups {
 pub enum Obstacle {
     /// The directory cannot store it.
     Directory(String),
-    /// The configured passphrase cannot be read.
-    Passphrase(String),
+    /// There is nothing to encrypt it with.
+    Passphrase {
+        reason: String,
+        remedy: &'static str,
+    },
     /// The directory has little free space. The backup may still fit.
     Space(String),
 }

@@ -6,7 +6,6 @@ use phase::{Check, Manager};
 use crate::archive::stored_backup::{Reason, StoredBackup};
 use crate::backup::back_up_mke::BackUpMke;
 use crate::backup::store::Backups;
-use crate::backup::swarm::BackUpSwarm;
 use crate::commands::lists::{List, command};
 use crate::discovery::gather_facts::Use;
 use crate::msr::back_up_msr::BackUpMsr;
@@ -14,35 +13,27 @@ use crate::run::connect::Connecting;
 use crate::run::situation::Data;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::cluster_name;
-use crate::workloads::inspect_tasks::InspectTasks;
+use crate::swarm_backup::BackUpSwarm;
 
-pub fn backup(
-    stack: Stack,
-    connecting: Connecting,
-    backups: Backups,
-    with_swarm: bool,
-) -> Manager<ClusterDomain> {
+pub fn backup(stack: Stack, connecting: Connecting, backups: Backups) -> Manager<ClusterDomain> {
     let swarm = BackUpSwarm(backups.clone());
     let back_up = BackUpMke {
         reason: Reason::Requested,
         backups: Some(backups),
     };
-    let mut list: List = vec![
+    let list: List = vec![
         (Mke, Box::new(back_up.clone())),
         (Mke, Box::new(BackUpMsr(back_up.clone()))),
+        (Swarm, Box::new(swarm.clone())),
     ];
+    let mut base = command(connecting, Use::Run);
     let check: Box<dyn Check<ClusterDomain>> = if stack.has(Mke) {
+        // A backup disturbs nothing, and is most needed before the repair of such a cluster.
+        base.veto = |_| None;
         Box::new(back_up)
     } else {
-        Box::new(swarm.clone())
+        Box::new(swarm)
     };
-    let mut base = command(connecting, Use::Run);
-    if with_swarm {
-        base.observe.push(Box::new(InspectTasks));
-        list.push((Swarm, Box::new(swarm)));
-    } else {
-        base.veto = |_| None;
-    }
     Manager {
         checks: vec![check],
         list: stack.select(list),

@@ -9,6 +9,7 @@ use phase::{
     Verdict,
 };
 
+use crate::backup::completeness;
 use crate::baseline;
 use crate::check_id::CheckId;
 use crate::commands::route;
@@ -24,6 +25,7 @@ use crate::msr;
 use crate::msr::health::Answer;
 use crate::overlay::survey;
 use crate::ports::check_ports;
+use crate::recovery::{forced_engine, wait_for_services};
 use crate::run::retry::retry;
 use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run, cluster, has_pending_hooks, lock};
@@ -197,7 +199,18 @@ impl Domain for ClusterDomain {
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
         Box::pin(survey::test_new_nodes(cx, hosts)).await;
+        // A former manager joins again without new facts of the leader.
+        let fresh = match hosts.cluster.leader {
+            Some(leader) if cx.run.repairs_disaster() => {
+                Some(Box::pin(forced_engine::refreshed(cx, hosts, leader)).await?)
+            }
+            _ => None,
+        };
+        let hosts = fresh.as_ref().unwrap_or(hosts);
+        let services = Box::pin(wait_for_services::conclude(cx, hosts)).await;
         Box::pin(turn::finish(cx, hosts)).await?;
+        services?;
+        completeness::conclude(cx)?;
         withheld::conclude(cx)?;
         patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
     }

@@ -47,6 +47,8 @@ pub struct Sources {
     pub chosen: Option<VerifiedBackup>,
     /// `--allow-foreign`.
     pub allows_foreign: bool,
+    /// `--no-backup`.
+    pub skips_backup: bool,
     pub finder: Arc<dyn BackupFinder>,
 }
 
@@ -178,7 +180,10 @@ impl Recovery {
             "the swarm is recovered, but MKE is still unhealthy: trying to back it up anyway";
         let hint = "the vendor warns that such a backup may lack data. To restore an earlier one, pass `--backup`";
         cx.warn(None, message, self.sources.chosen.is_none().then_some(hint));
-        let back_up = BackUpCurrentMke::new(Some(self.backups.clone()), Reason::Salvaged);
+        // With `--no-backup`, a copy that can be made is still the newest state to restore.
+        let is_blocked = self.sources.skips_backup && self.backups.is_blocked();
+        let backups = (!is_blocked).then(|| self.backups.clone());
+        let back_up = BackUpCurrentMke::new(backups, Reason::Salvaged);
         (
             Arc::new(self.on_members(hosts)),
             self.manager(vec![(Stack::Mke, Box::new(back_up))]),
@@ -219,6 +224,7 @@ impl Recovery {
             mke: true,
             keeps_files: true,
             allows_foreign: self.sources.allows_foreign,
+            skips_backup: self.sources.skips_backup,
             ..RestoreJob::default()
         }
     }

@@ -19,10 +19,12 @@ use crate::msr::back_up_msr::BackUpMsr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::msr::join_msr_replicas::JoinMsrReplicas;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
+use crate::recovery::wait_for_services::WaitForServices;
 use crate::recovery::wait_for_workers::WaitForWorkers;
 use crate::restore::back_up_current_mke::BackUpCurrentMke;
 use crate::restore::inspect_restore::InspectRestore;
 use crate::restore::mke_swarm::MkeSwarm;
+use crate::restore::place_services::PlaceServices;
 use crate::restore::plain_swarm::PlainSwarm;
 use crate::restore::remove_mke::RemoveMke;
 use crate::restore::remove_msr::RemoveMsr;
@@ -68,9 +70,14 @@ pub fn restore(
     if with_msr {
         list.extend(restore_msr(&backup, backups));
     }
+    let place = PlaceServices(backup.clone());
     list.extend(lists::finish(match job.swarm {
-        // The restored swarm has the nodes of the old hosts.
-        true => vec![(Swarm, Box::new(RemoveNodes::All))],
+        true => vec![
+            (Swarm, Box::new(place.clone())),
+            // The restored swarm has the nodes of the old hosts.
+            (Swarm, Box::new(RemoveNodes::All)),
+            (Swarm, Box::new(WaitForServices)),
+        ],
         false => Vec::new(),
     }));
     // A restore does not need the old replicas to respond.
@@ -78,7 +85,7 @@ pub fn restore(
         members: false,
         volumes: with_msr,
     };
-    let checks: Checks = vec![
+    let mut checks: Checks = vec![
         (Swarm, Box::new(ValidateRestore(swarm.clone()))),
         (Mke, Box::new(ValidateMsrRestore(backup.clone()))),
         (Swarm, Box::new(ValidateWindowsHosts)),
@@ -89,6 +96,8 @@ pub fn restore(
     let mut manager = lists::installing(stack, connecting, msr);
     if job.swarm {
         manager.observe.push(Box::new(InspectRestore));
+        manager.observe.push(Box::new(place.clone()));
+        checks.push((Swarm, Box::new(place)));
     }
     Manager {
         checks: stack.select(checks),

@@ -74,6 +74,9 @@ pub struct Notes {
     /// Whether the host has discarded the state of a removed manager, and is to join again.
     #[serde(skip)]
     pub has_left_old_swarm: bool,
+    /// The id of the node that it had there.
+    #[serde(skip)]
+    pub former_node: Option<String>,
 }
 
 /// The state of an edit of `daemon.json` that waits for the restart of the engine.

@@ -81,12 +81,10 @@ pub struct Probed {
     /// Whether the engine's data includes the state of a manager. Only probed by `recover`.
     #[serde(skip)]
     pub has_raft_state: bool,
-    /// The number of services whose task here may not return after a stop of the engine, or without its data.
+    /// The volumes and paths in the manifest of the backup that the host has. Only probed by a
+    /// restore of the swarm.
     #[serde(skip)]
-    pub fragile_services: usize,
-    /// The number of services that run only here.
-    #[serde(skip)]
-    pub sole_services: usize,
+    pub saved_storage: BTreeSet<String>,
     /// The term and the index of the last entry in the raft log. Only probed by `recover`.
     #[serde(skip)]
     pub raft_position: Option<(u64, u64)>,

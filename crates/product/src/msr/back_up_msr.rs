@@ -14,7 +14,8 @@ use serde::Serialize;
 use crate::archive::stored_backup::{
     Details, MSR_HOSTNAME, MSR_REPLICA, MSR_STORAGE, MSR_VERSION, Part, Reason,
 };
-use crate::backup::back_up_mke::{BackUpMke, unwaived, warn_if_unproved};
+use crate::backup::back_up_mke::{BackUpMke, unwaived};
+use crate::backup::completeness;
 use crate::backup::store::BackupWriter;
 use crate::backup::stream::{IDLE_TIMEOUT, cannot_write};
 use crate::facts::Health;
@@ -119,8 +120,14 @@ impl Phase<ClusterDomain> for BackUpMsr {
                     .as_ref()
                     .and_then(|command| command.stderr_tail.last());
                 let cause = said.or(failure.causes.last()).unwrap_or(&failure.message);
-                let message = format!("the backup does not include MSR: {cause}");
-                cx.warn(Some(step.host), message, failure.hint.as_deref());
+                let hint = failure.hint.as_deref().unwrap_or("run again");
+                let missing = completeness::missing(Part::Msr, cause, hint);
+                if self.0.reason == Reason::Requested {
+                    completeness::note(&cx.run, Part::Msr, missing.on_host(cx.run.name(step.host)));
+                } else {
+                    // This run leaves MSR as it is, or replaces one that is broken.
+                    cx.warn(Some(step.host), missing.message, failure.hint.as_deref());
+                }
                 Ok(())
             }
             result => result,
@@ -191,8 +198,7 @@ impl BackUpMsr {
             return Err(failure.command(ended.as_failed(format!("docker run {image} backup"))));
         }
         let kept = archive.writer.keep().await.map_err(cannot_write)?;
-        warn_if_unproved(cx, &kept.backup, Part::Msr);
-        Ok(())
+        self.0.require_proof(cx, &kept.backup, Part::Msr)
     }
 }
 

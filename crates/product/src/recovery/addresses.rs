@@ -62,7 +62,7 @@ impl Addresses {
 
     /// Returns the flags of `docker swarm init`. `advertise` applies if the node has recorded no
     /// such address, which is the case if the engine detected it.
-    pub(super) fn into_flags(mut self, advertise: &str) -> Vec<String> {
+    pub(crate) fn into_flags(mut self, advertise: &str) -> Vec<String> {
         if self.advertise.is_empty() {
             advertise.clone_into(&mut self.advertise);
         }

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{
-    Context, Disruption, Effect, Failure, HostId, LossKind, Phase, Plan, Polled, Resource, Scope,
+    Context, Disruption, Effect, Failure, HostId, Known, LossKind, Phase, Plan, Resource, Scope,
     Step,
 };
-use rig::Command;
 use serde::Serialize;
+use tokio::time::timeout;
 
 use crate::check_id::CheckId;
-use crate::discovery::poll_facts;
+use crate::discovery::gather;
 use crate::facts::{Availability, Facts, SwarmState};
 use crate::recovery::addresses::{Addresses, NODE_STATE};
+use crate::recovery::forced_engine::{self, Forcing};
 use crate::recovery::validate_recovery::select;
-use crate::run::failure::explain_or;
 use crate::run::marker::Marker;
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
@@ -25,9 +25,10 @@ use crate::swarm::majority::Leaderless;
 use crate::swarm::majority::has_mke;
 use crate::swarm::markers::mark;
 use crate::swarm::{nodes, pool_flags};
+use crate::workloads::data::holds::{self, Moment};
+use crate::workloads::read::containers::{self, Container};
 
-/// Timeout for the command, and then for the manager to lead. A small swarm has needed up to 16 s.
-const FORCE_TIMEOUT: Duration = Duration::from_secs(300);
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct ForceNewSwarm;
 
@@ -39,6 +40,8 @@ pub(crate) struct Force {
     /// The flags for the address pool, if an interrupted run may have forced the swarm without them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pool: Vec<String>,
+    /// Whether the engine restarts after the last force.
+    restarts: bool,
     /// The names of the managers to remove, by node id.
     removed: BTreeMap<String, String>,
 }
@@ -50,6 +53,9 @@ impl fmt::Display for Force {
         }
         if !self.pool.is_empty() {
             f.write_str("set the address pool again (`--force-new-cluster`), and ")?;
+        }
+        if self.restarts {
+            f.write_str("restart its engine, and ")?;
         }
         let names: BTreeSet<&str> = self.removed.values().map(String::as_str).collect();
         write!(f, "remove {}", Vec::from_iter(names).join(", "))
@@ -94,8 +100,11 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
         let (facts, removed) = (&mut host.facts, &step.change.removed);
         facts.nodes.retain(|id, _| !removed.contains_key(id));
         facts.swarm.state = SwarmState::Active;
-        facts.swarm.is_leader = true;
+        facts.swarm.is_leader |= step.change.restarts;
         facts.swarm.error = None;
+        if step.change.restarts {
+            facts.engine.started = Some(Known::AfterApply);
+        }
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -109,18 +118,52 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let id = step.host;
+        let Force {
+            advertise,
+            restarts,
+            ..
+        } = step.change;
+        let facts = hosts[id].facts.clone();
+        let address = advertise.clone();
+        let address = address.unwrap_or_else(|| cx.run.swarm_address(id, &facts));
+        let forcing = Forcing {
+            flags: Addresses::read(cx, id, &facts, NODE_STATE)
+                .await?
+                .into_flags(&address),
+            drains: false,
+        };
+        // An engine without a leader may not answer. Its tasks then only lack their grace periods.
+        let earlier = timeout(LIST_TIMEOUT, containers::list(cx, id)).await;
+        let mut earlier = earlier.ok().and_then(Result::ok).unwrap_or_default();
+        earlier.retain(Container::runs);
+
         // After a lost connection, the earlier attempt may have succeeded.
-        let is_due = !hosts[id].facts.swarm.is_leader;
-        if let Some(advertise) = step.change.advertise.as_ref().filter(|_| is_due) {
-            let addresses = Addresses::read(cx, id, &hosts[id].facts, NODE_STATE).await?;
-            let facts = force_on(cx, id, addresses, advertise, &[]).await?;
-            hosts[id].facts.update(facts);
-        } else if !step.change.pool.is_empty() {
-            let addresses = Addresses::read(cx, id, &hosts[id].facts, NODE_STATE).await?;
-            let advertise = cx.run.swarm_address(id, &hosts[id].facts);
-            let facts = force_on(cx, id, addresses, &advertise, &step.change.pool).await?;
-            hosts[id].facts.update(facts);
+        let is_new = advertise.is_some() && !facts.swarm.is_leader;
+        let leading = if is_new {
+            forcing.run(cx, id, &[]).await?
+        } else {
+            facts
+        };
+        let now = forced_engine::with_facts(hosts, id, leading);
+        let moment = match (is_new, restarts) {
+            (true, _) => Moment::JustForced,
+            (false, true) => Moment::BeforeRestart,
+            (false, false) => Moment::Later,
+        };
+        let strays = Box::pin(holds::keep_at_home(cx, &now, id, moment)).await?;
+        let mut markers = vec![Marker::Forced.with("true")];
+        markers.extend(strays.as_deref().map(|text| Marker::Strayed.with(text)));
+        mark(cx, id, &now[id].facts, &markers).await?;
+        if *restarts {
+            // Without a leader, a manager does not report its pool.
+            let pool = pool_to_repeat(&now[id].facts);
+            if !pool.is_empty() {
+                forcing.run(cx, id, &pool).await?;
+            }
+            Box::pin(forced_engine::restart(cx, id, hosts, earlier)).await?;
         }
+        forced_engine::confirm(cx, id, &now[id].facts).await?;
+        hosts[id].facts.update(gather(&cx.run, id).await?);
         if has_mke(hosts) {
             mark(cx, id, &hosts[id].facts, &[Marker::Recovering.with("true")]).await?;
         }
@@ -165,6 +208,7 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
             false => format!("{address}:{port}"),
         }),
         pool: Vec::new(),
+        restarts: true,
         removed: others
             .map(|node| (node.clone(), swarm.name(node).to_owned()))
             .collect(),
@@ -172,7 +216,8 @@ fn force(hosts: &Hosts, swarm: &Leaderless<'_>) -> Option<Step<Force>> {
     let (count, all) = (swarm.survivors.len(), swarm.managers.len());
     let why = format!("{count} of {all} managers survived, and this one has the newest state");
     let loss = "any change to the swarm that reached only the lost managers";
-    let step = Step::new(survivor, change, why, Disruption::Destroy).doing([Effect::ForcesSwarm]);
+    let step = Step::new(survivor, change, why, Disruption::Destroy)
+        .doing([Effect::ForcesSwarm, Effect::RestartsForced]);
     Some(step.for_cluster().losing(LossKind::Majority, loss))
 }
 
@@ -185,72 +230,36 @@ fn finish(hosts: &Hosts) -> Option<Step<Force>> {
     // None of these nodes has a vote, so the safety check is the same for each.
     let first = removed.keys().next()?.clone();
     let leader = hosts.cluster.leader?;
+    let facts = hosts.facts_of(leader)?;
+    let pool = pool_to_repeat(facts);
     let change = Force {
         advertise: None,
-        pool: pool_to_repeat(hosts.facts_of(leader)?),
+        restarts: !pool.is_empty() || is_alone(facts) && forced_engine::may_lack_network(facts),
+        pool,
         removed,
     };
     let why = "a new swarm was forced, but it still lists the old managers";
-    let step = Step::new(leader, change, why, Disruption::Destroy);
+    let effect = change.restarts.then_some(Effect::RestartsForced);
+    let step = Step::new(leader, change, why, Disruption::Destroy).doing(effect);
     Some(step.for_node(first, "old managers"))
 }
 
 /// Returns the flags for a custom pool. The facts do not show whether a forced swarm still uses it.
 fn pool_to_repeat(leader: &Facts) -> Vec<String> {
-    let voters = leader
-        .nodes
-        .values()
-        .filter(|node| node.is_manager() && !node.is_expelled());
-    // Forcing would expel a manager that has joined since, and fails with autolock.
-    if voters.count() > 1 || leader.swarm.has_autolock {
+    if !is_alone(leader) {
         return Vec::new();
     }
     pool_flags::flags(&pool_flags::details(&leader.swarm))
 }
 
-/// Forces a new raft group on a manager, and returns its facts once it leads. The swarm keeps its id,
-/// its join tokens, its objects and its address pool. The node keeps `addresses`, with `advertise` as the default.
-pub(crate) async fn force_on(
-    cx: &Context<ClusterDomain>,
-    id: HostId,
-    addresses: Addresses,
-    advertise: &str,
-    known_pool: &[String],
-) -> Result<Facts, Failure> {
-    let flags = addresses.into_flags(advertise);
-    let facts = force_with(cx, id, &[&flags, known_pool].concat()).await?;
-    // Without a leader, a manager does not report its pool.
-    let pool = pool_flags::flags(&pool_flags::details(&facts.swarm));
-    if pool.is_empty() || pool == known_pool {
-        return Ok(facts);
-    }
-    force_with(cx, id, &[flags, pool].concat()).await
-}
-
-async fn force_with(
-    cx: &Context<ClusterDomain>,
-    id: HostId,
-    flags: &[String],
-) -> Result<Facts, Failure> {
-    cx.progress(id, "waiting for the engine to force a new swarm");
-    let command = Command::change("docker")
-        .args(["swarm", "init", "--force-new-cluster"])
-        .args(flags)
-        .timeout(FORCE_TIMEOUT)
-        .sensitive_output()
-        .docker();
-    cx.run.manager(id)?.run(command).await.map_err(|error| {
-        let hint = "see the log of the engine on this host, then run again";
-        explain_or("cannot force a new swarm", &error, hint)
-    })?;
-    let what = "the manager to lead";
-    poll_facts(cx, id, what, FORCE_TIMEOUT, |facts| async move {
-        Ok(match facts.swarm.is_leader {
-            true => Polled::Done(facts),
-            false => Polled::NotYet(facts.swarm.error.unwrap_or_default()),
-        })
-    })
-    .await
+/// Returns whether a leader can be forced again, and restarted. That would expel a manager that has
+/// joined since, and fails with autolock.
+fn is_alone(leader: &Facts) -> bool {
+    let voters = leader
+        .nodes
+        .values()
+        .filter(|node| node.is_manager() && !node.is_expelled());
+    voters.count() <= 1 && !leader.swarm.has_autolock
 }
 
 /// Records the removed managers on the leader's node, so that they are recognised if they return.

@@ -4,6 +4,7 @@
 pub(crate) mod addresses;
 pub(crate) mod evidence;
 pub(crate) mod force_new_swarm;
+pub(crate) mod forced_engine;
 pub(crate) mod inspect_raft;
 mod mke_store;
 pub(crate) mod probe_lost_managers;

@@ -11,13 +11,17 @@ use serde::Serialize;
 
 use crate::facts::MkeOnHost;
 use crate::mke::parts;
+use crate::recovery::forced_engine;
 use crate::recovery::wait_for_mke::has_healthy_mke;
+use crate::run::marker::Marker;
 use crate::run::standing::Standing;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::join_swarm::{Join, JoinSwarm};
+use crate::swarm::markers::mark;
 use crate::swarm::{health, leave};
 use crate::tool::MKE;
 use crate::tool::names::{MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
+use crate::workloads::data::holds;
 
 pub(crate) enum LeaveOldSwarm {
     FormerManagers,
@@ -93,11 +97,13 @@ impl Phase<ClusterDomain> for LeaveOldSwarm {
     }
 
     fn predict(&self, step: &Step<&Discard>, hosts: &mut Hosts) {
+        let former_node = hosts[step.host].facts.node_id().map(str::to_owned);
         let facts = &mut hosts[step.host].facts;
         facts.forget_swarm();
         facts.mke = MkeOnHost::default();
         facts.installers.remove(MKE.container);
         hosts[step.host].notes.has_left_old_swarm = true;
+        hosts[step.host].notes.former_node = former_node;
     }
 
     fn changes(&self) -> Option<Aspect> {
@@ -170,6 +176,23 @@ impl Phase<ClusterDomain> for RejoinManagers {
     ) -> Result<(), Failure> {
         let expects_mke = has_healthy_mke(hosts);
         JOIN.run(cx, step, hosts).await?;
+        if let Some((leader, old)) = hosts
+            .cluster
+            .leader
+            .zip(hosts[step.host].notes.former_node.as_deref())
+        {
+            let now = forced_engine::refreshed(cx, hosts, step.host).await?;
+            let now = forced_engine::refreshed(cx, &now, leader).await?;
+            if Box::pin(holds::follow(cx, &now, step.host, old)).await? {
+                mark(
+                    cx,
+                    leader,
+                    &now[leader].facts,
+                    &[Marker::Forced.with("true")],
+                )
+                .await?;
+            }
+        }
         // The controller of the old swarm answers until MKE's agent replaces it.
         match expects_mke {
             true => health::gate_with_delay(cx, step.host, hosts).await,

@@ -1,24 +1,31 @@
-//! Waits for the services of a forced swarm, which has stopped their tasks on its manager.
+//! Waits for the services of a forced swarm.
 //!
-//! On real engines, the replacements ran after about 25 s. A service that stays down is only a
-//! warning: the swarm itself is recovered, and the service may need one of the lost hosts.
+//! The verdict comes only after all other work, because the recovery of MKE or the return of another
+//! manager may be what a service needs. [`Marker::Forced`] stays until then, so that a repeated
+//! command cannot succeed while a service is down.
 
 use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use phase::{Context, Disruption, Failure, Phase, Plan, Polled, Polling, Scope, Step, StepKind};
+use phase::{
+    Context, Disruption, Failure, HostId, Phase, Plan, Polled, Polling, Scope, Step, StepKind,
+};
 use serde::Serialize;
-use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::recovery::wait::{TIMEOUT, at_most};
+use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::swarm::markers;
+use crate::workloads::data::holds;
 use crate::workloads::text::list;
-use crate::workloads::wait::forced::{Lacking, lacking};
+use crate::workloads::wait::forced::{Lacking, Prospect, lacking};
 
-const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; a service that is \
-    pinned to a lost host needs its replacement";
+/// How long the verdict waits for services that later steps have restarted or moved.
+const LAST_WAIT: Duration = Duration::from_secs(60);
+
+const DIAGNOSE: &str = "see `docker service ps --no-trunc NAME` on a manager";
 
 pub(crate) struct WaitForServices;
 
@@ -48,10 +55,12 @@ impl Phase<ClusterDomain> for WaitForServices {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<Wait> {
-        let mut all = hosts.iter();
-        let Some((forced, _)) = all.find(|(_, host)| !host.notes.removed_managers.is_empty())
-        else {
-            return Plan::skip("this run has not recovered the swarm");
+        let is_due = hosts.cluster.is_marked(Marker::Forced.label())
+            || hosts
+                .iter()
+                .any(|(_, it)| !it.notes.removed_managers.is_empty());
+        let Some(forced) = hosts.cluster.leader.filter(|_| is_due) else {
+            return Plan::skip("the swarm has not been forced");
         };
         let why = "forcing the swarm stops their containers on its manager";
         let step = Step::new(forced, Wait, why, Disruption::Live);
@@ -70,40 +79,80 @@ impl Phase<ClusterDomain> for WaitForServices {
         step: &Step<&Wait>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let (id, hosts, what) = (step.host, &*hosts, "the services");
-        let started = Instant::now();
-        let poll = || async move {
-            Ok(match lacking(cx, id, hosts, started.elapsed()).await {
-                Ok(all) if all.iter().any(|it| it.is_expected) => Polled::NotYet(names(&all)),
-                Ok(_) => Polled::Done(()),
-                // The last query reports this, and the recovery has succeeded all the same.
-                Err(failure) => Polled::NotYet(failure.to_string()),
-            })
-        };
-        let wait = cx.wait_until(id, what, Polling::until(TIMEOUT), poll);
-        at_most(cx, what, wait).await?;
-        let (check, message) = match lacking(cx, id, hosts, Duration::MAX).await {
-            Ok(all) if all.is_empty() => return Ok(()),
-            Ok(all) => (
-                CheckId::MissingReplicas,
-                format!("services lack replicas: {}", names(&all)),
-            ),
-            Err(failure) => (
-                CheckId::WorkloadsUnknown,
-                format!("the state of the services is unknown: {failure}"),
-            ),
-        };
-        // Engine 26.1 sometimes stops its network agent only after it has forced the swarm, and for good.
-        let hint = format!(
-            "{HINT}. If tasks are rejected because `swarm is not active`, run `{}` on {}",
-            hosts[id].facts.engine_command("restart"),
-            cx.run.name(id)
-        );
-        cx.warn_of(check.as_str(), None, message, Some(&hint));
-        Ok(())
+        wait(cx, step.host, hosts, TIMEOUT).await
     }
 }
 
-fn names(services: &[Lacking]) -> String {
-    list(services.iter().map(|service| &service.text), ", ")
+async fn wait(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    hosts: &Hosts,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let what = "the services";
+    let poll = || async move {
+        Ok(match lacking(cx, id, hosts).await {
+            Ok(all) => names(&all, &[Prospect::Expected]).map_or(Polled::Done(()), Polled::NotYet),
+            // The verdict reports this.
+            Err(failure) => Polled::NotYet(failure.to_string()),
+        })
+    };
+    at_most(
+        cx,
+        what,
+        cx.wait_until(id, what, Polling::until(timeout), poll),
+    )
+    .await
+}
+
+/// Judges the services at the end of `recover` or `restore`.
+///
+/// # Errors
+///
+/// Fails if a service that could run is down, or has started without its data.
+pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
+    let is_due = cx.run.repairs_disaster() && hosts.cluster.is_marked(Marker::Forced.label());
+    let (Some(leader), true) = (hosts.cluster.leader, is_due) else {
+        return Ok(());
+    };
+    wait(cx, leader, hosts, LAST_WAIT).await?;
+    let all = lacking(cx, leader, hosts).await?;
+    holds::warn_of_waiting(cx, hosts, leader).await?;
+    if let Some(names) = names(&all, &[Prospect::NoNode]) {
+        let message = format!("services have no node to run on: {names}");
+        let hint = format!("{DIAGNOSE}, and replace the lost hosts");
+        cx.warn_of(
+            CheckId::MissingReplicas.as_str(),
+            None,
+            message,
+            Some(&hint),
+        );
+    }
+    if let Some((_, strays)) = hosts.cluster.marked(Marker::Strayed.label()).next() {
+        let message =
+            format!("services could not be kept from starting without their data: {strays}");
+        let hint = format!(
+            "{DIAGNOSE}. Stop each of them, and put its data back on its new node. The swarm itself \
+             is recovered"
+        );
+        markers::remove(cx, leader, hosts, Marker::Strayed).await?;
+        let failure = Failure::new(message).hint(hint);
+        cx.enforce(None, CheckId::LocalVolume.failure(failure))?;
+    }
+    if let Some(names) = names(&all, &[Prospect::Expected, Prospect::Abandoned]) {
+        let message = format!("the swarm is back, but services lack replicas: {names}");
+        let hint = format!(
+            "{DIAGNOSE}. Correct the cause, or list the service in `spec.update.ignoreWorkloads`; \
+             then run the same command again"
+        );
+        let failure = Failure::new(message).hint(hint);
+        cx.enforce(None, CheckId::WorkloadDown.failure(failure))?;
+    }
+    markers::remove(cx, leader, hosts, Marker::Forced).await
+}
+
+fn names(services: &[Lacking], wanted: &[Prospect]) -> Option<String> {
+    let chosen = services.iter().filter(|it| wanted.contains(&it.prospect));
+    let texts: Vec<&String> = chosen.map(|service| &service.text).collect();
+    (!texts.is_empty()).then(|| list(texts.into_iter(), ", "))
 }

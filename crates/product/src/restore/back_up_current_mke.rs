@@ -1,5 +1,5 @@
 //! Backs up an MKE that is about to be replaced. A failure of the vendor's tool is a warning only if
-//! MKE is known to be broken.
+//! the operator has chosen to replace an MKE that is broken.
 
 use async_trait::async_trait;
 use phase::{Check, Context, Failure, Finding, Phase, Plan, Scope, Step};
@@ -18,11 +18,14 @@ impl BackUpCurrentMke {
         Self(BackUpMke { reason, backups })
     }
 
-    /// `recover` has already waited in vain for MKE to answer.
-    fn is_broken(&self, hosts: &Hosts) -> bool {
+    /// Returns whether the run continues if the backup fails. `recover` decides by itself to replace
+    /// MKE, so it needs `--no-backup`.
+    fn is_dispensable(&self, hosts: &Hosts) -> bool {
+        if self.0.reason == Reason::Salvaged {
+            return hosts.run.restore_options().skips_backup;
+        }
         let mut managers = hosts.facts().filter(|(_, facts)| facts.swarm.is_manager);
-        self.0.reason == Reason::Salvaged
-            || managers.all(|(_, facts)| facts.mke_health() == Health::Unhealthy)
+        managers.all(|(_, facts)| facts.mke_health() == Health::Unhealthy)
     }
 }
 
@@ -55,7 +58,7 @@ impl Phase<ClusterDomain> for BackUpCurrentMke {
         let Plan::Steps(mut steps) = self.0.plan(hosts) else {
             return Plan::skip("there is nothing to back up");
         };
-        let why = match self.is_broken(hosts) {
+        let why = match self.is_dispensable(hosts) {
             true => "MKE is unhealthy, so the restore continues if this fails",
             false => "the restore stops if this fails",
         };
@@ -77,7 +80,7 @@ impl Phase<ClusterDomain> for BackUpCurrentMke {
             Err(failure)
                 if !failure.unreachable && !failure.stops_run && !cx.stop.is_stopping() =>
             {
-                if !self.is_broken(hosts) {
+                if !self.is_dispensable(hosts) {
                     return Err(unwaived(failure, "MKE"));
                 }
                 let message = format!("the current MKE is not backed up: {failure}");

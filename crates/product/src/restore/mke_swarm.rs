@@ -13,7 +13,7 @@ use crate::discovery::poll_facts;
 use crate::facts::Facts;
 use crate::recovery::addresses::NODE_STATE;
 use crate::restore::restore_swarm::{
-    Extent, Procedure, Restore, expiry, force, manager_at, unpack,
+    Extent, Procedure, Restore, expiry, force, hold, manager_at, unpack,
 };
 use crate::restore::validate_backup::{repeated, unlisted_part};
 use crate::run::{ClusterDomain, Hosts};
@@ -96,16 +96,15 @@ impl Procedure for MkeSwarm {
         step: &Step<&Restore>,
         hosts: &Hosts,
         backup: &VerifiedBackup,
-    ) -> Result<Facts, Failure> {
+    ) -> Result<(), Failure> {
         let facts = &hosts[step.host].facts;
         match step.change.extent {
             Extent::Whole => {
                 let facts = load_and_force(cx, step.host, facts, backup).await?;
-                mark(cx, step.host, &facts, &backup.labels(&cx.run)).await?;
-                Ok(facts)
+                mark(cx, step.host, &facts, &backup.labels(&cx.run)).await
             }
             // This swarm may have the data of MKE, and the marker would skip its backup.
-            Extent::Finish => Ok(facts.clone()),
+            Extent::Finish => Ok(()),
         }
     }
 }
@@ -138,24 +137,29 @@ async fn load_and_force(
         }
         unpack(cx, id, facts, backup, "").await?;
     }
-    wait_until_loaded(cx, id).await.map_err(|failure| {
+    let loaded = wait_until_loaded(cx, id).await.map_err(|failure| {
         if cx.run.config.is_simulated() {
             return failure.or_hint(SIMULATION_HINT);
         }
         failure
     })?;
+    // A single manager schedules tasks without being forced.
+    if loaded.swarm.is_leader {
+        hold(cx, id, &loaded, backup).await?;
+    }
     force(cx, id, facts, backup, NODE_STATE).await
 }
 
 /// Waits until the engine runs as a manager. It has no leader yet, unless it was the only manager.
-async fn wait_until_loaded(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
+async fn wait_until_loaded(cx: &Context<ClusterDomain>, id: HostId) -> Result<Facts, Failure> {
     let what = "the engine to load the state of the swarm";
     poll_facts(cx, id, what, LOAD_TIMEOUT, |facts| async move {
+        if facts.swarm.is_manager {
+            return Ok(Polled::Done(facts));
+        }
         let swarm = facts.swarm;
-        Ok(match swarm.is_manager {
-            true => Polled::Done(()),
-            false => Polled::NotYet(swarm.error.unwrap_or_else(|| swarm.state.to_string())),
-        })
+        let status = swarm.error.unwrap_or_else(|| swarm.state.to_string());
+        Ok(Polled::NotYet(status))
     })
     .await
 }

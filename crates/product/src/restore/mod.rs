@@ -5,6 +5,7 @@
 pub(crate) mod back_up_current_mke;
 pub(crate) mod inspect_restore;
 pub(crate) mod mke_swarm;
+pub(crate) mod place_services;
 pub(crate) mod plain_swarm;
 pub(crate) mod remove_mke;
 pub(crate) mod remove_msr;

@@ -13,12 +13,12 @@ use phase::{Context, Failure, Finding, HostId, Polled, Polling, Step};
 use rig::{Command, Effect};
 
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_ENGINE};
+use crate::backup::certificate::certificate_expiry;
 use crate::backup::store::VerifiedBackup;
-use crate::backup::swarm::certificate_expiry;
 use crate::catalogue::{Catalogue, lineage};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
-use crate::restore::restore_swarm::{Procedure, Restore, expiry, force, manager_at, unpack};
+use crate::restore::restore_swarm::{Procedure, Restore, expiry, force, hold, manager_at, unpack};
 use crate::run::retry::run_with_retry;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::lineage_label;
@@ -91,7 +91,7 @@ impl Procedure for PlainSwarm {
         step: &Step<&Restore>,
         hosts: &Hosts,
         backup: &VerifiedBackup,
-    ) -> Result<Facts, Failure> {
+    ) -> Result<(), Failure> {
         let id = step.host;
         let mut facts = hosts[id].facts.clone();
         if !facts.swarm.is_member() {
@@ -105,8 +105,9 @@ impl Procedure for PlainSwarm {
             unpack(cx, id, &facts, backup, ASIDE).await?;
             facts = force(cx, id, &facts, backup, ASIDE).await?;
         } else if !facts.swarm.is_being_restored {
-            return Ok(facts);
+            return Ok(());
         }
+        hold(cx, id, &facts, backup).await?;
         let directory = format!("{}/swarm", facts.engine_data());
         if expiry(hosts, backup).is_some() {
             wait_for_renewal(cx, id, &directory).await?;
@@ -126,7 +127,7 @@ impl Procedure for PlainSwarm {
         )
         .await?;
         self.has_restored.store(true, Ordering::Relaxed);
-        Ok(facts)
+        Ok(())
     }
 }
 

@@ -15,18 +15,20 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::advice::has_address;
 use crate::check_id::CheckId;
-use crate::facts::LABEL_PAUSED;
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::recovery::addresses::{self, Addresses};
-use crate::recovery::force_new_swarm::{force_on, record_and_remove};
+use crate::recovery::force_new_swarm::record_and_remove;
+use crate::recovery::forced_engine::{self, Forcing};
 use crate::restore::inspect_restore;
 use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
+use crate::run::marker::Marker;
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
+use crate::swarm::{markers, nodes, pool_flags};
+use crate::workloads::data::{holds, saved};
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
 
@@ -45,14 +47,14 @@ pub(crate) trait Procedure: Send + Sync {
     /// Reports any other obstacle, such as an existing swarm.
     fn finding(&self, hosts: &Hosts, backup: &VerifiedBackup) -> Option<Finding>;
 
-    /// Makes the host the only manager of the backed-up swarm, records the restore, and returns the host's facts.
+    /// Makes the host the only manager of the backed-up swarm, and records the restore.
     async fn restore(
         &self,
         cx: &Context<ClusterDomain>,
         step: &Step<&Restore>,
         hosts: &Hosts,
         backup: &VerifiedBackup,
-    ) -> Result<Facts, Failure>;
+    ) -> Result<(), Failure>;
 }
 
 impl RestoreSwarm {
@@ -77,7 +79,9 @@ pub(crate) enum Extent {
 impl fmt::Display for Restore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.extent {
-            Extent::Whole => "restore the swarm, with this host as its only manager",
+            Extent::Whole => {
+                "restore the swarm, with this host as its only manager, and restart its engine"
+            }
             Extent::Finish => "finish the restore, and remove the old managers from the swarm",
         })
     }
@@ -89,12 +93,17 @@ pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostI
     let cluster = &hosts.cluster;
     let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
     let has_old_managers = !cluster.old_managers().listed.is_empty();
-    let is_unfinished =
-        |leader: &HostId| has_old_managers || hosts[*leader].facts.swarm.is_being_restored;
+    let is_unfinished = |leader: &HostId| has_old_managers || needs_restart(&hosts[*leader].facts);
     if !hosts.run.restores_swarm() || !is_restored {
         return None;
     }
     cluster.leader.filter(is_unfinished)
+}
+
+/// Returns whether a restored manager has not been restarted since it was forced.
+fn needs_restart(facts: &Facts) -> bool {
+    let mut nodes = facts.nodes.values();
+    facts.swarm.is_being_restored || nodes.any(|node| Marker::RestoringSwarm.on(node).is_some())
 }
 
 /// Returns the manager with the address of the backed-up one. The swarm keeps that address even if it is
@@ -151,7 +160,43 @@ pub(super) async fn force(
     let address = address.ok_or_else(|| Failure::new("the backup records no swarm address"))?;
     let mut addresses = Addresses::read(cx, id, facts, file).await?;
     addresses.drop_foreign(cx, id, facts);
-    force_on(cx, id, addresses, address, &backup.pool_flags()).await
+    let forcing = Forcing {
+        flags: addresses.into_flags(address),
+        drains: true,
+    };
+    let known = backup.pool_flags();
+    let facts = forcing.run(cx, id, &known).await?;
+    // Old manifests lack the pool, and a manager reports it only once it leads.
+    let pool = pool_flags::flags(&pool_flags::details(&facts.swarm));
+    if pool.is_empty() || pool == known {
+        return Ok(facts);
+    }
+    forcing.run(cx, id, &pool).await
+}
+
+/// Keeps the restored manager from running tasks, and the services with local storage from starting
+/// on any new node.
+pub(super) async fn hold(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+    backup: &VerifiedBackup,
+) -> Result<(), Failure> {
+    let markers = [Marker::RestoringSwarm, Marker::Forced].map(|it| it.with("true"));
+    markers::mark(cx, id, facts, &markers).await?;
+    change_own(cx, id, facts, &Change::Drain).await?;
+    holds::hold_back(cx, id, facts, &saved::of(backup)?).await
+}
+
+async fn change_own(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    facts: &Facts,
+    change: &Change,
+) -> Result<(), Failure> {
+    let node = facts.node_id();
+    let node = node.ok_or_else(|| Failure::new("the host reports no node id"))?;
+    nodes::change(cx, id, node, &cx.run.manager(id)?, change).await
 }
 
 /// Returns the days since the node's certificate in the backup has expired, if it has.
@@ -187,7 +232,12 @@ impl Phase<ClusterDomain> for RestoreSwarm {
             let why = "an earlier run has forced the swarm";
             let old = hosts.cluster.old_managers().listed.iter();
             let old = Vec::from_iter(old.cloned().map(Resource::Node));
-            let step = Step::new(leader, change(Extent::Finish), why, Disruption::Live);
+            let step = if needs_restart(&hosts[leader].facts) {
+                Step::new(leader, change(Extent::Finish), why, Disruption::Restart)
+                    .doing([phase::Effect::RestartsForced])
+            } else {
+                Step::new(leader, change(Extent::Finish), why, Disruption::Live)
+            };
             return step.losing_all(LossKind::Manager, loss, old).into();
         }
         if !restores_swarm(hosts) {
@@ -195,15 +245,22 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         }
         let steps = self.target(hosts).map(|id| {
             let why = "it has the address of the manager that was backed up";
-            Step::new(id, change(Extent::Whole), why, Disruption::Live)
-                .doing([phase::Effect::RestoresSwarm])
+            Step::new(id, change(Extent::Whole), why, Disruption::Restart)
+                .doing([phase::Effect::RestoresSwarm, phase::Effect::RestartsForced])
                 .losing_all(LossKind::Cluster, loss, [Resource::FormerManagers])
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager matches the backup")
     }
 
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {
-        let Facts { swarm, nodes, .. } = &mut hosts[step.host].facts;
+        let facts = &mut hosts[step.host].facts;
+        if matches!(step.change.extent, Extent::Whole) || needs_restart(facts) {
+            facts.engine.started = Some(Known::AfterApply);
+        }
+        let Facts { swarm, nodes, .. } = facts;
+        for node in nodes.values_mut() {
+            node.labels.remove(Marker::RestoringSwarm.label());
+        }
         (swarm.is_being_restored, swarm.has_unloaded_state) = (false, false);
         if matches!(step.change.extent, Extent::Finish) {
             return nodes.retain(|_, node| !node.is_expelled());
@@ -230,15 +287,17 @@ impl Phase<ClusterDomain> for RestoreSwarm {
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
         let id = step.host;
-        let facts = self
-            .procedure
+        self.procedure
             .restore(cx, step, hosts, &self.backup)
             .await?;
-        // The backup has paused this node if its tasks needed time to stop.
-        if let Some((node, _)) = facts.nodes.iter().find(|(node, listed)| {
-            facts.node_id() == Some(node) && listed.labels.contains_key(LABEL_PAUSED)
-        }) {
-            nodes::change(cx, id, node, &cx.run.manager(id)?, &Change::Unpause).await?;
+        let now = forced_engine::refreshed(cx, hosts, id).await?;
+        let facts = now[id].facts.clone();
+        if needs_restart(&facts) {
+            hold(cx, id, &facts, &self.backup).await?;
+            Box::pin(forced_engine::restart(cx, id, hosts, Vec::new())).await?;
+            forced_engine::confirm(cx, id, &facts).await?;
+            change_own(cx, id, &facts, &Change::Return).await?;
+            markers::remove(cx, id, &now, Marker::RestoringSwarm).await?;
         }
         let host = HostState::<ClusterDomain>::observed(facts);
         let old = OldManagers::of(std::iter::once((id, &host))).with_listed(&host.facts.nodes);

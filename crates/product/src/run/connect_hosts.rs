@@ -14,6 +14,10 @@ use crate::run::lock;
 /// How long connection attempts are repeated for a host that the run does not need.
 const OPTIONAL_DEADLINE: Duration = Duration::from_secs(10);
 
+/// How long a manager that may be lost gets to answer. TCP sends its third packet after 3 s. Hosts
+/// also probe the manager's swarm port before any change.
+const SILENCE: Duration = Duration::from_secs(4);
+
 pub struct Connect(pub Arc<Connecting>);
 
 #[async_trait]
@@ -42,6 +46,14 @@ impl Observe<ClusterDomain> for Connect {
         let is_optional = cx.run.inputs.optional.contains(&id);
         if is_optional && cx.run.is_manager(id) && !cx.run.lost_managers().is_empty() {
             cx.progress(id, "waiting for one login attempt: the manager may be lost");
+            let config = cx.run.host_config(id);
+            let connector = &connecting.connector;
+            if connector.stays_silent(&config.connection, SILENCE).await {
+                let failure = Failure::new("cannot connect: the host does not answer");
+                return Err(failure
+                    .unreachable()
+                    .reached_at(cx.run.name(id), config.address()));
+            }
             connecting.backoff.deadline = Duration::ZERO;
         } else if is_dispensable || is_optional {
             connecting.backoff.deadline = OPTIONAL_DEADLINE;

@@ -179,6 +179,11 @@ impl Run {
         )
     }
 
+    /// Returns whether the command is `recover` or `restore`.
+    pub(crate) fn repairs_disaster(&self) -> bool {
+        matches!(self.inputs.job, Job::Recover { .. } | Job::Restore(_))
+    }
+
     /// Returns the work of `roll`, which is empty for other commands.
     pub(crate) fn roll(&self) -> &RollJob {
         static NONE: LazyLock<RollJob> = LazyLock::new(RollJob::default);

@@ -1,7 +1,7 @@
 //! The node labels with which recoveries, restores and removals outlive a run.
 //!
-//! Their format is stored data. Only the [situation](super::situation) and the
-//! [standing](super::standing) read them, and `swarm::markers` writes them.
+//! Their format is stored data. `swarm::markers` writes them. The [situation](super::situation) and
+//! the [standing](super::standing) interpret those that other commands need to know of.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,13 @@ pub(crate) enum Marker {
     Recovering,
     /// On the manager that a swarm was recovered from: the node ids of the removed managers.
     RemovedManagers,
+    /// On a restored manager: `true` while it is drained, until its engine has restarted.
+    RestoringSwarm,
+    /// On a forced manager: `true` until the services have returned.
+    Forced,
+    /// On a forced manager, until `recover` has reported them: the services that have started without
+    /// their data.
+    Strayed,
     /// On managers: the ids of the last nodes that were pruned.
     Pruned,
 }
@@ -42,6 +49,9 @@ impl Marker {
             Self::PendingMsr => "com.mirantis.launchpad.restoring-with-msr",
             Self::Recovering => "com.mirantis.launchpad.recovering",
             Self::RemovedManagers => "com.mirantis.launchpad.removed-managers",
+            Self::RestoringSwarm => "com.mirantis.launchpad.restoring-swarm",
+            Self::Forced => "com.mirantis.launchpad.forced",
+            Self::Strayed => "com.mirantis.launchpad.strayed",
             Self::Pruned => "com.mirantis.launchpad.pruned",
         }
     }
@@ -90,6 +100,9 @@ mod tests {
             (PendingMsr, "restoring-with-msr"),
             (Recovering, "recovering"),
             (RemovedManagers, "removed-managers"),
+            (RestoringSwarm, "restoring-swarm"),
+            (Forced, "forced"),
+            (Strayed, "strayed"),
             (Pruned, "pruned"),
         ] {
             assert_eq!(marker.label(), format!("com.mirantis.launchpad.{name}"));

@@ -348,7 +348,8 @@ fn check_restart(
         && before.engine.started != after.engine.started;
     let is_node =
         may_run_manager(start, before) || before.engine_runs() && before.swarm.is_member();
-    let is_declared = step.disruption >= Disruption::Restart && step.has(Effect::StopsEngine);
+    let is_declared = step.disruption >= Disruption::Restart
+        && (step.has(Effect::StopsEngine) || step.has(Effect::RestartsForced));
     if restarts && is_node && !is_declared {
         return Err(Hazard::new(
             "the step restarts the engine of a node, and does not declare it",

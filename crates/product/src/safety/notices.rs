@@ -20,8 +20,11 @@ use crate::swarm::unlisted_nodes::unlisted_nodes;
 /// Maximum number of hosts that a notice names.
 const NAMED_HOSTS: usize = 3;
 
-const VOLUMES: &str = "Data: volumes and bind mounts are not restored. Services start as soon as the swarm is back, \
-    so copy their data to the new hosts first.";
+const VOLUMES: &str = "Data: volumes and bind mounts are not restored. Each service that the backup lists \
+    with local storage starts on the host that has it.";
+
+const PINS: &str = "Pin: services with local storage are kept on the node that has it, by a constraint that \
+    replaces their rollback target. Those of a lost host stay down until you release them.";
 
 /// Adds notices to the steps of a plan; see [`phase::Domain::announce`].
 pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
@@ -80,9 +83,11 @@ pub(crate) fn announce(start: &Hosts, steps: &mut [PlannedStep]) {
         }
         if step.has(Effect::ForcesSwarm) {
             step.notices.push(format!(
-                "Outage: the containers of services on {} stop, and the swarm starts new ones.",
+                "Outage: the containers of services on {} stop, and the swarm starts new ones. \
+                 Its other containers restart.",
                 step.host
             ));
+            step.notices.push(PINS.to_owned());
             step.notices.extend(other_survivors(start, &step.host));
         }
         if step.has(Effect::RestoresSwarm) {

@@ -38,11 +38,10 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
         }
         let has_msr = hosts.run.msr().is_some() && !catalogue.has_lost_msr();
         if has_msr && last.is_some_and(|last| !catalogue.has_current_msr(last)) {
-            let backup = run_hint(&hosts.run, Suggest::Backup);
             problems.push(CheckId::BackupContents.warning(
                 None,
                 "the last backup does not include the cluster's MSR",
-                format!("{backup}, and read its warnings"),
+                run_hint(&hosts.run, Suggest::Backup),
             ));
         }
         let swarm = catalogue.usable().find(|backup| backup.has(Part::Swarm));
@@ -50,7 +49,7 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
             problems.push(CheckId::BackupExpiry.warning(
                 None,
                 &message,
-                run_hint(&hosts.run, Suggest::BackUpSwarm),
+                run_hint(&hosts.run, Suggest::Backup),
             ));
         }
     }

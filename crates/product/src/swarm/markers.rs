@@ -3,8 +3,8 @@
 use phase::{Context, Failure, HostId};
 
 use crate::facts::{Facts, LABEL_DOWNTIME};
-use crate::run::ClusterDomain;
 use crate::run::marker::Marker;
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 
@@ -38,6 +38,20 @@ pub(crate) async fn clear(
         if !cleared.is_empty() {
             set(cx, manager, id, cleared).await?;
         }
+    }
+    Ok(())
+}
+
+/// Removes the label of a marker from all nodes that have it.
+pub(crate) async fn remove(
+    cx: &Context<ClusterDomain>,
+    manager: HostId,
+    hosts: &Hosts,
+    marker: Marker,
+) -> Result<(), Failure> {
+    let change = Change::Label([(marker.label().to_owned(), None)].into());
+    for (node, _) in hosts.cluster.marked(marker.label()) {
+        nodes::change(cx, manager, node, &cx.run.manager(manager)?, &change).await?;
     }
     Ok(())
 }

@@ -88,6 +88,8 @@ pub(crate) enum Change {
     RecordPruned(String),
     Promote,
     Demote,
+    /// Writes the spec as it is, which adds an entry to the raft log.
+    Rewrite,
 }
 
 impl Change {
@@ -111,6 +113,7 @@ impl Change {
             && (availability == Some("drain")
                 || availability == Some("pause") && labels.get(LABEL_PAUSED).is_some());
         match self {
+            Self::Rewrite => return true,
             Self::Pause if availability != Some("active") => return false,
             Self::Pause => {
                 labels[LABEL_DRAINED] = Value::from("true");

@@ -6,6 +6,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 use serde_json::Value;
 
+use crate::facts::Facts;
 use crate::run::linux_host::LinuxHost;
 use crate::run::retry::{retry, run_with_retry};
 use crate::run::{ClusterDomain, Run};
@@ -30,6 +31,30 @@ pub(crate) async fn change(
     let queue = cx.run.cache::<NodeQueue>();
     let attempt = || queue.change(leader, node, change);
     retry(cx, id, "change the node", attempt).await
+}
+
+/// Writes the node of a manager without changing it, and returns its new version. The raft log has
+/// committed every earlier change of the swarm at that index.
+pub(crate) async fn rewrite(
+    cx: &Context<ClusterDomain>,
+    manager: HostId,
+    facts: &Facts,
+) -> Result<u64, Failure> {
+    let node = facts.node_id();
+    let node = node.ok_or_else(|| Failure::new("the host reports no node id"))?;
+    change(
+        cx,
+        manager,
+        node,
+        &cx.run.manager(manager)?,
+        &Change::Rewrite,
+    )
+    .await?;
+    let command = read_nodes([node], Duration::from_secs(60));
+    let read = run_with_retry(cx, manager, "cannot read the node", command).await?;
+    let answer = serde_json::from_str::<Value>(&read.stdout_text()).unwrap_or_default();
+    let version = answer["Version"]["Index"].as_u64();
+    version.ok_or_else(|| Failure::new("the manager does not report the version of its node"))
 }
 
 /// Waits until a demoted node has left the raft group, which happens some time after the leader

@@ -21,6 +21,10 @@ pub(crate) struct StoredService {
     pub(crate) parsed: ServiceSpec,
     /// All writable fields. An update must send the whole specification.
     spec: Value,
+    /// Whether the stored specification has a `Placement`. An edit may add one.
+    has_placement: bool,
+    /// Whether an unfinished update is a reason not to edit it.
+    awaits_update: bool,
 }
 
 /// Why a service must not be edited.
@@ -50,13 +54,17 @@ impl StoredService {
     fn parse(mut document: Value) -> Option<Self> {
         Some(Self {
             parsed: ServiceSpec::deserialize(&document).ok()?,
+            has_placement: document["Spec"]["TaskTemplate"]["Placement"].is_object(),
             spec: document["Spec"].take(),
+            awaits_update: true,
         })
     }
 
     pub(crate) fn refusal(&self) -> Option<Refusal> {
-        if !self.spec["TaskTemplate"]["Placement"].is_object() {
+        if !self.has_placement {
             Some(Refusal::NoPlacement)
+        } else if !self.awaits_update {
+            None
         } else if self.parsed.is_paused() {
             Some(Refusal::Paused)
         } else if self.parsed.is_updating() {
@@ -74,6 +82,28 @@ impl StoredService {
             self.spec["TaskTemplate"]["Placement"]["Constraints"] = json!(constraints);
             self.spec["Labels"][LABEL_PIN] = json!(node);
         }
+    }
+
+    /// Replaces the pin in a forced swarm, or removes it. An unfinished update is no obstacle there:
+    /// the tasks are lost, so each new one gets the current specification anyway. The update may
+    /// also be that of an earlier pin, which never ends while the service has no node.
+    pub(crate) fn move_pin(&mut self, node: Option<&str>) {
+        self.awaits_update = false;
+        let old = self.parsed.pin().map(pin_constraint);
+        let new = node.map(pin_constraint);
+        let mut constraints = self.parsed.constraints().to_vec();
+        if old == new || old.is_none() && new.iter().any(|it| constraints.contains(it)) {
+            return;
+        }
+        constraints.retain(|constraint| Some(constraint) != old.as_ref());
+        if let Some(labels) = self.spec["Labels"].as_object_mut() {
+            labels.remove(LABEL_PIN);
+        }
+        if let Some(constraint) = new.filter(|it| !constraints.contains(it)) {
+            constraints.push(constraint);
+            self.spec["Labels"][LABEL_PIN] = json!(node);
+        }
+        self.spec["TaskTemplate"]["Placement"]["Constraints"] = json!(constraints);
     }
 
     /// Removes the constraint of the pin to a node. Without the label, it is the operator's.
@@ -108,13 +138,12 @@ impl StoredService {
         manager: &LinuxHost,
         edit: Edit<'_>,
     ) -> Result<Outcome, Failure> {
-        let refusal = self.refusal();
         let before = self.spec.clone();
         edit(&mut self);
         if self.spec == before {
             return Ok(Outcome::Unchanged);
         }
-        if let Some(refusal) = refusal {
+        if let Some(refusal) = self.refusal() {
             return Ok(Outcome::Refused(refusal));
         }
         let url = format!(

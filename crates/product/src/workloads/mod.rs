@@ -40,7 +40,7 @@
 //! | `stops` | gives tasks their grace periods, and starts what no restart policy brings back |
 //! | `bystanders` | notices a service that dies on another node |
 //! | `forecast` | the outages and risks in the plan |
-//! | `shortages`, `inspect_tasks` | what `status` and `backup --swarm` need |
+//! | `shortages` | what `status` needs |
 
 pub(crate) mod bystanders;
 pub(crate) mod data;
@@ -48,7 +48,6 @@ mod decide;
 mod edit;
 pub(crate) mod forecast;
 mod ids;
-pub(crate) mod inspect_tasks;
 mod model;
 mod node_record;
 pub(crate) mod read;

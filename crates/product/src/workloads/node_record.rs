@@ -90,8 +90,7 @@ pub(crate) async fn save<R: NodeRecord>(
 
 /// Returns the selected nodes that have the record of an earlier run, which no turn has taken over.
 pub(crate) fn inherited<R: NodeRecord>(hosts: &Hosts) -> Vec<NodeId> {
-    // A backup contains the record of its own turn.
-    let completes_turns = hosts.run.protects_workloads() || hosts.run.restores_swarm();
+    let completes_turns = hosts.run.protects_workloads() || hosts.run.repairs_disaster();
     // A run without changes takes no lock, so the records may be those of a run in progress.
     if !completes_turns || !hosts.cluster.is_marked(R::LABEL) || lock::holder(hosts).is_some() {
         return Vec::new();

@@ -306,6 +306,14 @@ impl ServiceSpec {
         (is_local && !is_new_for_each_task).then_some(name)
     }
 
+    /// Returns the directory of the host that a volume of the driver `local` only binds.
+    pub(crate) fn directory_of(&self, volume: &str) -> Option<&str> {
+        let mount = self.mounts().iter().find(|it| it["Source"] == volume)?;
+        let options = &mount["VolumeOptions"]["DriverConfig"]["Options"];
+        let is_bind = options["o"].as_str()?.contains("bind");
+        is_bind.then_some(options["device"].as_str()?)
+    }
+
     pub(crate) fn writable_bind_sources(&self) -> impl Iterator<Item = &str> {
         bind_sources(self.writable_mounts())
     }

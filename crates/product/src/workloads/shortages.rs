@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::facts::{Availability, LABEL_DOWNTIME, Node, NodeState};
 use crate::run::{Hosts, Run};
+use crate::workloads::data::holds;
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::Entry;
@@ -16,7 +17,7 @@ use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, Presence, Slot, Source, Workload};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
-use crate::workloads::service_spec::{LABEL_PIN, Nodes, ServiceSpec, pin_constraint};
+use crate::workloads::service_spec::{Nodes, ServiceSpec};
 use crate::workloads::wait::state::name_hosts;
 
 pub(crate) struct Shortages {
@@ -37,10 +38,7 @@ pub(crate) struct Pinned {
 impl Pinned {
     /// Returns the command that removes the pin.
     pub(crate) fn lift(&self) -> String {
-        let constraint = pin_constraint(&self.node);
-        let edits = ["--constraint-rm", &constraint, "--label-rm", LABEL_PIN];
-        let words = ["docker", "service", "update"].into_iter().chain(edits);
-        rig::shell::show(words.chain([self.service.as_str()]))
+        holds::release_command(&self.service, &self.node)
     }
 }
 

@@ -175,7 +175,7 @@ fn warn_without_msr(world: &mut World, config: &Config, backup: &VerifiedBackup)
         let command = config.command_line(Suggest::Backup);
         world.say_with_hint(
             "warning: the backup does not include the cluster's MSR",
-            &format!("run `{command}`, and read its warnings"),
+            &format!("run `{command}`"),
         );
     }
 }

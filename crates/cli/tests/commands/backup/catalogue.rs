@@ -224,7 +224,7 @@ async fn keep_checks_what_it_keeps() {
     let damaged = intact.another(&site, "backup --swarm --yes").await;
     std::fs::write(damaged.with_added_extension("swarm.gpg"), "cut").unwrap();
 
-    let ran = intact.expect(&site, "backup --keep 1", 0).await;
+    let ran = intact.expect(&site, "backup --keep 2", 0).await;
 
     assert_has(&ran.stderr, "is damaged and does not count");
     assert!(intact.file.exists());

@@ -10,6 +10,11 @@ use crate::backup::files::open_with_gpg;
 use crate::site::{Site, assert_has, settle};
 use crate::{CONFIG, Given, PASSWORD, bare, installed, msr, run, run_in, sent};
 
+/// Returns the file of the generated key.
+pub(crate) fn key(home: &Path) -> PathBuf {
+    home.join(".mirantis-launchpad/cluster/toy/backup.key")
+}
+
 /// Lists the files in the default backup directory, except manifests.
 pub(crate) fn backups(home: &Path) -> Vec<PathBuf> {
     let directory = home.join(".mirantis-launchpad/cluster/toy/backups");
@@ -29,12 +34,13 @@ async fn backup_is_encrypted_and_private() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let files = backups(ran.home.path());
     assert_eq!(files.len(), 2, "{files:?}");
-    for file in &files {
+    let key = key(ran.home.path());
+    for file in files.iter().chain([&key]) {
         let mode = std::fs::metadata(file).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{}", file.display());
-        let shown = file.display().to_string();
-        assert!(ran.stderr.contains(&shown), "{shown}: {}", ran.stderr);
     }
+    assert_has(&ran.stderr, key.to_str().unwrap());
+    assert_eq!(files[1], files[0].with_added_extension("swarm.gpg"));
     assert_eq!(ran.stdout, format!("{}\n", files[0].display()));
     let backup = std::fs::read_to_string(&files[0]).unwrap();
     assert!(backup.starts_with("-----BEGIN PGP MESSAGE-----"));
@@ -52,8 +58,7 @@ async fn user_passphrase_is_not_stored_or_logged() {
     let ran = run_in(home, &hosts, CONFIG, &line).await;
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    // No key file is written next to the backup.
-    assert_eq!(backups(ran.home.path()).len(), 1);
+    assert!(!key(ran.home.path()).exists());
     assert!(!ran.stderr.contains(PASSPHRASE), "{}", ran.stderr);
     for (path, text) in ran.files() {
         assert!(
@@ -126,7 +131,7 @@ async fn dead_hosts_are_left_out() {
         "{}",
         ran.stderr
     );
-    assert_has(&ran.stderr, "Not included: images; volumes; the swarm's");
+    assert_has(&ran.stderr, "Not included: images; volumes\n");
 }
 
 #[tokio::test(start_paused = true)]
@@ -146,10 +151,10 @@ async fn msr_is_backed_up_from_a_reachable_replica_and_gpg_opens_it() {
 
     let ran = run(&hosts, msr::lifecycle::CONFIG, "backup").await;
 
-    assert_has(&ran.stderr, "objects; the MSR metadata\n");
+    assert_has(&ran.stderr, "objects; the MSR metadata; the swarm's");
     let files = backups(ran.home.path());
     assert_eq!(ran.stdout, format!("{}\n", files[0].display()));
-    let paths = open_with_gpg(&files[2], &files[1]);
+    let paths = open_with_gpg(&files[1], &key(ran.home.path()));
     assert_eq!(paths, ["dtr-backup-v2.9.28/rethink/properties/0"]);
     assert!(!hosts.command_lines().concat().concat().contains(PASSWORD));
     let verified = run_in(ran.home, &hosts, msr::lifecycle::CONFIG, "backup verify").await;
@@ -157,15 +162,16 @@ async fn msr_is_backed_up_from_a_reachable_replica_and_gpg_opens_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failure_of_the_msr_part_is_a_warning_and_keeps_older_msr_backups() {
+async fn failure_of_the_msr_part_fails_the_run_after_the_swarm_and_keeps_older_backups() {
     let hosts = msr::lifecycle::installed().await;
     let complete = run(&hosts, msr::lifecycle::CONFIG, "backup").await;
     let wrong = msr::lifecycle::CONFIG.replace("${PASSWORD}", "not-the-password");
 
     let ran = run_in(complete.home, &hosts, &wrong, "backup --keep 1").await;
 
-    assert_eq!(ran.status, 0, "{}", ran.stderr);
+    assert_eq!(ran.status, 1, "{}", ran.stderr);
     assert_has(&ran.stderr, "the backup does not include MSR");
+    assert_has(&ran.stderr, "objects; the swarm's services");
     assert_has(&ran.stderr, "images; volumes; the MSR metadata");
     assert!(Path::new(complete.stdout.trim()).exists());
     let status = run_in(ran.home, &hosts, msr::lifecycle::CONFIG, "status --all").await;
@@ -199,7 +205,7 @@ async fn msr_is_backed_up_before_its_upgrade_unless_a_fresh_backup_includes_it()
     assert!(!plan.stdout.contains("back up"), "{}", plan.stdout);
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     let files = backups(ran.home.path());
-    assert_eq!(open_with_gpg(&files[4], &files[3]).len(), 1);
+    assert_eq!(open_with_gpg(&files[3], &key(ran.home.path())).len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -215,6 +221,17 @@ async fn msr_is_not_upgraded_if_its_backup_fails() {
     assert_has(&repeated.stderr, "with `--no-backup`");
     site.on("r1", "docker ps | grep dtr-rethink:2.9.27").await;
     site.expect("apply --no-backup", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_fails_if_no_replica_of_msr_answers() {
+    let site = Site::installed(&["m1", "r1"], &[]).await;
+    site.fleet.power_off(site.id("r1"));
+    settle().await;
+
+    let ran = site.expect("backup", 1).await;
+
+    assert_has(&ran.stderr, "does not include MSR: no replica answers");
 }
 
 /// Presses Ctrl-C `count` times as soon as MKE has recorded the start of a backup.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::backup::create::backups;
+use crate::backup::create::{backups, key};
 use crate::recovery::restore::{Backup, fail_pings};
 use crate::site::{Site, assert_has};
 use crate::{CONFIG, Given, bare, installed, run, run_in, run_words};
@@ -67,9 +67,11 @@ async fn new_backup_is_listed_verified_and_opened_by_gpg() {
     assert_eq!((newest.status, named.status), (0, 0), "{}", named.stderr);
     let row: Value = serde_json::from_str(&newest.stdout).unwrap();
     assert_eq!(row["file"], made.stdout.trim());
-    assert_eq!(row["parts"], json!(["mke"]));
+    assert_eq!(row["parts"], json!(["mke", "swarm"]));
     assert_eq!(listed.stdout.parse::<Value>().unwrap(), json!([row]));
-    assert!(open_with_gpg(&files[0], &files[1]).contains(&"./ucp-kv/data".to_owned()));
+    assert!(
+        open_with_gpg(&files[0], &key(named.home.path())).contains(&"./ucp-kv/data".to_owned())
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -78,7 +80,7 @@ async fn wrong_passphrase_and_damage_are_told_apart() {
     type Change = fn(&Path, &Path);
     let hosts = installed().await;
     let cases: [(Change, u8, &str); 6] = [
-        (|_, key| alter(key), 1, "does not decrypt the backup"),
+        (|_, key| alter(key), 2, "needs its passphrase or its key"),
         (
             |_, key| std::fs::remove_file(key).unwrap(),
             2,
@@ -110,7 +112,7 @@ async fn wrong_passphrase_and_damage_are_told_apart() {
     for (change, status, told) in cases {
         let made = run(&hosts, CONFIG, "backup").await;
         let files = backups(made.home.path());
-        change(&files[0], &files[1]);
+        change(&files[0], &key(made.home.path()));
         let ran = run_in(made.home, &hosts, CONFIG, "backup verify").await;
 
         assert_eq!((ran.status, &*ran.stdout), (status, ""), "{}", ran.stderr);
@@ -168,7 +170,7 @@ async fn keep_removes_whole_backups_of_this_swarm_only_after_a_success() {
         assert!(Path::new(kept).exists(), "{kept}");
     }
     assert!(foreign.exists() && !oldest.exists());
-    // Two backups with a key and a manifest each, and the foreign file.
+    // Two backups with the swarm and a manifest each, and the foreign file.
     assert_eq!(oldest.parent().unwrap().read_dir().unwrap().count(), 7);
 }
 

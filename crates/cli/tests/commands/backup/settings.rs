@@ -2,7 +2,7 @@
 
 use fleet::fault::{Fault, Trigger};
 
-use crate::backup::create::backups;
+use crate::backup::create::{backups, key};
 use crate::command_line::hints::suggested;
 use crate::site::{Site, assert_has, settle};
 use crate::*;
@@ -67,12 +67,12 @@ impl Operator {
         (restore.unwrap_or(ran.stdout.trim().to_owned()), all)
     }
 
-    /// Returns the names of the backups and keys in a directory of `/srv/launchpad`.
+    /// Returns the names of the backups in a directory of `/srv/launchpad`.
     fn stored(&self, directory: &str) -> Vec<String> {
         let entries = std::fs::read_dir(self.srv.path().join(directory));
         let entries = entries.into_iter().flatten().flatten();
         let mut names = Vec::from_iter(entries.map(|it| it.file_name().into_string().unwrap()));
-        names.retain(|name| !name.ends_with("json"));
+        names.retain(|name| !name.ends_with("json") && !name.ends_with("swarm.gpg"));
         names.sort();
         names
     }
@@ -95,7 +95,7 @@ async fn hint_of_a_plain_status_restores_the_newest_scheduled_backup() {
     operator.configure();
     let script = block("sh").filter_map(|line| line.trim().strip_prefix("launchpad "));
     let script = Vec::from_iter(script);
-    assert_eq!(script, ["backup --yes", "backup verify"]);
+    assert_eq!(script, ["backup", "backup verify"]);
     for line in script.repeat(2) {
         operator.run(line, 0).await;
     }
@@ -137,6 +137,7 @@ async fn keep_applies_only_to_backup_in_the_configured_directory() {
     let mut operator = Operator::new().await;
     operator.run("backup", 0).await;
     operator.spec = "  backup: {directory: /srv/launchpad/backups, keep: 1}\n".to_owned();
+    operator.environment = [("MKE_BACKUP_PASSPHRASE".into(), "open sesame".into())].into();
 
     for _ in 0..2 {
         operator.run("backup", 0).await;
@@ -145,13 +146,12 @@ async fn keep_applies_only_to_backup_in_the_configured_directory() {
             .await;
     }
 
-    // Each backup has a key.
-    assert_eq!(operator.stored("backups").len(), 2);
-    assert_eq!(operator.stored("usb").len(), 4);
+    assert_eq!(operator.stored("backups").len(), 1);
+    assert_eq!(operator.stored("usb").len(), 2);
     let (file, _) = operator.run("backup --keep 2", 0).await;
-    assert_eq!(operator.stored("backups").len(), 4);
+    assert_eq!(operator.stored("backups").len(), 2);
     operator.run(&format!("restore {file} --yes"), 0).await;
-    assert_eq!(operator.stored("backups").len(), 6);
+    assert_eq!(operator.stored("backups").len(), 3);
     assert_eq!(operator.in_default_directory(), 2);
 }
 
@@ -174,6 +174,7 @@ async fn errors_in_the_settings_stop_backup_but_not_status() {
         assert_has(&operator.run("status", 0).await.1, "[ignored-errors]");
     }
     operator.spec = "  backup: {directory: backups}\n  update: {drain: x}\n".to_owned();
+    operator.environment = [("MKE_BACKUP_PASSPHRASE".into(), "open sesame".into())].into();
     assert_has(&operator.run("backup", 0).await.1, "[LP-C0104]");
 }
 
@@ -204,9 +205,32 @@ async fn missing_passphrase_file_blocks_only_what_needs_it() {
         operator.site.mke = "3.8.8";
     }
     assert_eq!(operator.stored("backups").len(), 1);
+    let key = key(operator.home.as_ref().unwrap().path());
     operator
-        .run(&format!("backup --passphrase-file {with_key}.key"), 0)
+        .run(&format!("backup --passphrase-file {}", key.display()), 0)
         .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chosen_directory_needs_a_passphrase_without_a_terminal() {
+    let mut operator = Operator::new().await;
+    operator.spec = "  backup: {directory: /srv/launchpad/backups}\n".to_owned();
+
+    let (_, refusal) = operator.run("backup", 1).await;
+
+    assert_has(&refusal, "may not outlive this job [backup-passphrase]");
+    assert_eq!(operator.stored("backups"), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_key_beside_a_backup_of_an_earlier_release_opens_it() {
+    let mut operator = Operator::new().await;
+    let (file, _) = operator.run("backup", 0).await;
+    let key = key(operator.home.as_ref().unwrap().path());
+    std::fs::rename(key, format!("{file}.key")).unwrap();
+    operator.configure();
+
+    operator.run(&format!("backup verify {file}"), 0).await;
 }
 
 #[tokio::test(start_paused = true)]

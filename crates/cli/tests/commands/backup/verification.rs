@@ -44,11 +44,12 @@ async fn an_unreadable_backup_is_kept_removes_no_other_and_needs_a_flag() {
     let good = Backup::of(&site, "backup").await;
     set_fault(&site, "m1", "UCP_SIM_PRIVATE_CIPHER=true").await;
 
-    let made = good.expect(&site, "backup --keep 1", 0).await;
+    let made = good.expect(&site, "backup --keep 1", 1).await;
     let restore = format!("restore {} --yes", made.stdout.trim());
     let verified = good.expect(&site, "backup verify", 1).await;
     site.expect_refusal(&restore, "`--allow-unproved`").await;
-    let restored = site.expect(&format!("{restore} --allow-unproved"), 0).await;
+    let flags = "--allow-unproved --skip-check backup-unproved";
+    let restored = site.expect(&format!("{restore} {flags}"), 0).await;
 
     assert_has(&made.stderr, "saved, but could not be verified");
     assert!(good.file.exists());
@@ -57,24 +58,27 @@ async fn an_unreadable_backup_is_kept_removes_no_other_and_needs_a_flag() {
         "{}",
         verified.stderr
     );
-    let key = std::fs::read_to_string(format!("{}.key", made.stdout.trim())).unwrap();
     assert!(
         restored
             .files()
             .values()
-            .all(|text| !text.contains(key.trim()))
+            .all(|text| !text.contains(crate::PASSPHRASE))
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_continues_after_an_unproved_backup() {
+async fn an_unproved_backup_stops_an_upgrade_until_the_check_is_skipped() {
     let mut site = Site::installed(&["m1"], &[]).await;
     site.mke = "3.8.12";
     set_fault(&site, "m1", "UCP_SIM_PRIVATE_CIPHER=true").await;
 
-    let ran = site.expect("apply", 0).await;
+    let first = site.expect("apply", 1).await;
+    let second = site.expect_after(first, "apply", 1).await;
 
-    assert_has(&ran.stderr, "saved, but could not be verified");
+    assert_has(&second.stderr, "saved, but could not be verified");
+    site.on("m1", "docker ps | grep ucp-controller:3.8.8").await;
+    let skipping = "apply --skip-check backup-unproved";
+    site.expect_after(second, skipping, 0).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -259,7 +263,7 @@ async fn only_msr_leaves_mke_alone_and_needs_the_backup_of_a_healthy_registry() 
 
     assert_has(
         &stopped.stderr,
-        "MSR may still be working, so it was not changed",
+        "MSR has data that is not saved, so it was not changed",
     );
     assert_has(&ran.stderr, "Back up MSR: done");
     assert_has(&ran.stderr, "Restore MSR: done");

@@ -198,7 +198,8 @@ async fn examples_in_the_help_work() {
     ] {
         std::fs::write(work.join(name), text).unwrap();
     }
-    std::fs::copy(format!("{backup}.key"), work.join("backup.key")).unwrap();
+    let key = crate::backup::create::key(home.path());
+    std::fs::copy(key, work.join("backup.key")).unwrap();
 
     let mut failed = Vec::new();
     for example in examples {

@@ -51,7 +51,6 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         Apply,
         ApplyOnly { host },
         Backup,
-        BackUpSwarm,
         Bundle,
         CheckPorts,
         CheckSettings,

@@ -289,7 +289,10 @@ async fn list_of_backups_fits_80_columns() {
         format!("{}{}", lines[0], lines[1].trim()),
         made.stdout.trim()
     );
-    assert!(lines[2].ends_with("Z  MKE: 3.8.8  parts: MKE"), "{lines:?}");
+    assert!(
+        lines[2].ends_with("Z  MKE: 3.8.8  parts: MKE,swarm"),
+        "{lines:?}"
+    );
     assert_eq!(too_wide(&lines[1..].join("\n")), [""; 0]);
 }
 

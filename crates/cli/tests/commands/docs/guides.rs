@@ -331,9 +331,6 @@ async fn backups_are_made_verified_and_limited() {
 
     reader.follow("backups", "Make a backup", &[0]).await;
     reader
-        .follow("backups", "What a backup includes", &[0])
-        .await;
-    reader
         .follow("backups", "Remove old backups", &[3, 0])
         .await;
     let listed = reader.follow("backups", "Verify backups", &[0, 0]).await;

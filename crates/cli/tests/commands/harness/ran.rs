@@ -91,6 +91,9 @@ pub(crate) struct Given {
     pub(crate) run_id: Option<&'static str>,
 }
 
+/// The passphrase of the backups in other directories than the default one.
+pub(crate) const PASSPHRASE: &str = "site-passphrase";
+
 /// A special reply that simulates end of input (Ctrl-D).
 pub(crate) const END: &str = "\u{4}";
 
@@ -119,6 +122,15 @@ pub(crate) async fn run_words(fleet: &Fleet, config: &str, words: &[&str], given
     let mut world = world(fleet, 1, &stdout, &stderr);
     move_in(&mut world, home.path(), directory);
     world.environment = given.environment;
+    // Each run has a new home directory, so backups that outlive one cannot use a generated key.
+    let is_outside = |word: &&str| {
+        word.starts_with("--backup-dir")
+            || word.contains(".tar.gpg") && !word.starts_with(home.path().to_str().unwrap())
+    };
+    if world.environment.is_empty() && given.answer.is_none() && words.iter().any(is_outside) {
+        let passphrase = ("MKE_BACKUP_PASSPHRASE".to_owned(), PASSPHRASE.to_owned());
+        world.environment.extend([passphrase]);
+    }
     let password = [("PASSWORD".to_owned(), PASSWORD.to_owned())];
     world.environment.extend(password);
     if let Some(signals) = given.signals {

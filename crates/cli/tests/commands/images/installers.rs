@@ -82,16 +82,16 @@ async fn the_ca_is_read_without_an_installer() {
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn both_installers_come_from_image_dir_as_the_hint_says() {
-    for (hosts, image, status) in [
-        (&["m1", "m2", "m3"][..], "mirantis/ucp:3.8.8", 1),
-        (&["r1", "r2"], "mirantis/dtr:2.9.27", 0),
+    for (hosts, image) in [
+        (&["m1", "m2", "m3"][..], "mirantis/ucp:3.8.8"),
+        (&["r1", "r2"], "mirantis/dtr:2.9.27"),
     ] {
         let site = offline().await;
         let mut cured = site.clone();
         let _directory = archive(&mut cured, hosts[0], image, &hosts[1..2]).await;
         prune_images(&site, hosts).await;
 
-        let failed = site.expect("backup", status).await;
+        let failed = site.expect("backup", 1).await;
         let ran = cured.expect("backup", 0).await;
 
         assert_has(

@@ -94,7 +94,6 @@ struct Scenario {
     /// Whether hosts come back bare, instead of staying off.
     are_wiped: bool,
     has_msr: bool,
-    has_swarm_backup: bool,
 }
 
 /// The next step that launchpad has named.
@@ -130,7 +129,6 @@ fn run_with(seed: u64, mut rng: SmallRng, kind: Kind, disaster: Disaster) -> Res
         disaster,
         are_wiped: rng.random(),
         has_msr: rng.random_ratio(1, 3) && kind.has_mke() || disaster == Disaster::MsrLost,
-        has_swarm_backup: rng.random::<bool>() || !kind.has_mke(),
     };
     block_on_simulated(async {
         let mut trial = Trial {
@@ -153,12 +151,7 @@ impl Trial {
         settle().await;
         operator.on(MANAGERS[0], PLANT).await?;
         let data = operator.data().await?;
-        let line = if scenario.has_swarm_backup {
-            "backup --swarm --yes"
-        } else {
-            "backup"
-        };
-        let backup = operator.launchpad(line).await?;
+        let backup = operator.launchpad("backup").await?;
         must_succeed(&backup)?;
         settle().await;
         self.inject(scenario, &backup).await?;
@@ -169,7 +162,7 @@ impl Trial {
             return Err("the cluster has lost its data".to_owned());
         }
         let has_survivor = scenario.disaster.leaves_a_manager();
-        if has_survivor || scenario.has_swarm_backup && !self.has_new_swarm {
+        if has_survivor || !self.has_new_swarm {
             self.operator
                 .on(self.operator.manager(), HAS_PLANTED)
                 .await?;

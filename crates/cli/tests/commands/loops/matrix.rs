@@ -41,7 +41,6 @@ const USES: &[&str] = &[
     "apply --repair-msr",
     "roll --reboot",
     "backup",
-    "backup --swarm",
     "restore",
     "restore --swarm",
     "restore --msr",
@@ -345,7 +344,7 @@ async fn backed_up(
 ) -> (Fleet, BTreeMap<String, Vec<u8>>) {
     let (fleet, backups) = (fleet_of(1, kind, machines), tempfile::tempdir().unwrap());
     let directory = format!("--backup-dir={}", backups.path().display());
-    let backup = ["backup", "--swarm", "--yes", &directory];
+    let backup = ["backup", &directory];
     for words in [&["apply"][..]]
         .into_iter()
         .chain(kind.has_mke().then_some(&backup[..]))

@@ -11,7 +11,7 @@
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `patch`: injects one fault into `patch`. Every third seed only.
-//! - `recovery`: injects one fault into `backup --swarm`, `restore` or `recover`. Every third seed only.
+//! - `recovery`: injects one fault into `backup`, `restore` or `recover`. Every third seed only.
 //! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
 //!
 //! Two out of seven seeds use `kind: swarm` (`site::kind`), with what applies to it.

@@ -1,4 +1,4 @@
-//! A recovery trial: runs `backup --swarm`, `restore` or `recover` with one fault, and repeats the
+//! A recovery trial: runs `backup`, `restore` or `recover` with one fault, and repeats the
 //! command. The cluster must keep its id and its data, and `apply` must then succeed.
 
 use std::time::Duration;
@@ -20,7 +20,7 @@ const CHECK: &str = "docker config inspect kept && docker secret inspect kept &&
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Command {
-    BackUpSwarm,
+    BackUp,
     Restore,
     /// `restore`, after all hosts were reinstalled.
     RestoreOnNewHosts,
@@ -30,7 +30,7 @@ pub(crate) enum Command {
 }
 
 const COMMANDS: [Command; 7] = [
-    Command::BackUpSwarm,
+    Command::BackUp,
     Command::Restore,
     Command::Restore,
     Command::RestoreOnNewHosts,
@@ -117,8 +117,7 @@ impl Trial {
         let directory = format!("--backup-dir={}", backups.path().display());
         assert_eq!(cluster.fleet.run_script(survivor, PLANT).await, 0);
         let id = cluster.fleet.world(|world| world.swarm(0).id.clone());
-        let swarm = (command == Command::RestoreSwarm).then_some("--swarm");
-        let words = Vec::from_iter(["backup", "--yes", &directory].into_iter().chain(swarm));
+        let words = ["backup", &directory];
         let mut backup = Trace::default();
         if layout.kind.has_mke() {
             backup = cluster.run(&words, None).await?;
@@ -131,7 +130,7 @@ impl Trial {
         let address = |id: &HostId| cluster.address(layout.names()[id.0]);
         let addresses = Vec::from_iter(lost.iter().map(address)).join(",");
         let (mut words, reinstalled) = match command {
-            Command::BackUpSwarm => (vec!["backup", "--swarm"], 0),
+            Command::BackUp => (vec!["backup"], 0),
             Command::Restore => (vec!["restore", file], 0),
             Command::RestoreOnNewHosts => (vec!["restore", file], cluster.hosts.len()),
             Command::RestoreSwarm => (vec!["restore", file, "--swarm"], 3),

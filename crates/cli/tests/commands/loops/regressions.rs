@@ -416,7 +416,7 @@ fn restore_replaces_the_agents_of_windows_workers() {
 #[ignore = "slow"]
 fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
     let event = Event::parse("do: fail-command, status: 1");
-    let fault = FaultPlan::At(HostId(1), "docker swarm init", event);
+    let fault = FaultPlan::At(HostId(0), "docker swarm init", event);
 
     assert_passes(recovery::trial(
         &Layout::PLAIN,
@@ -429,7 +429,7 @@ fn a_restored_swarm_without_a_leader_is_finished_after_recover() {
 #[test]
 #[ignore = "slow"]
 fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
-    let fault = FaultPlan::At(HostId(1), "remove a node from the swarm", Event::Abort(2));
+    let fault = FaultPlan::At(HostId(0), "remove a node from the swarm", Event::Abort(2));
 
     assert_passes(recovery::trial(
         &Layout::PLAIN,
@@ -443,7 +443,7 @@ fn a_repeated_restore_removes_the_old_managers_from_the_restored_swarm() {
 #[ignore = "slow"]
 fn a_repeated_restore_finishes_a_swarm_that_has_no_marker_yet() {
     let event = Event::parse("do: fail-command, status: 1");
-    let fault = FaultPlan::At(HostId(1), "change nodes of the swarm", event);
+    let fault = FaultPlan::At(HostId(0), "change nodes of the swarm", event);
 
     assert_passes(recovery::trial(
         &Layout::PLAIN,

@@ -19,10 +19,7 @@ async fn an_alarm_stops_an_upgrade_and_a_restart_unless_it_is_skipped() {
         .await;
     site.expect("roll --reboot --yes --skip-check etcd", 0)
         .await;
-    site.expect_refusal("backup --swarm --yes", "--skip-check etcd")
-        .await;
-    site.expect("backup --swarm --dry-run --skip-check etcd", 3)
-        .await;
+    site.expect("backup", 0).await;
     site.mke = "3.8.12";
     site.expect_refusal(
         "apply",

@@ -51,11 +51,7 @@ async fn upgrade_reports_which_backup_it_uses() {
 async fn upgrade_warns_of_a_backup_whose_passphrase_it_lacks() {
     let (hosts, config) = cluster(1).await;
     let backup = run(&hosts, &config, "backup").await;
-    std::fs::write(
-        ::backups::key_file(Path::new(backup.stdout.trim())),
-        "another",
-    )
-    .unwrap();
+    std::fs::remove_file(crate::backup::create::key(backup.home.path())).unwrap();
 
     let file = std::path::PathBuf::from(backup.stdout.trim());
 

@@ -15,7 +15,6 @@ async fn commands_that_change_the_cluster_refuse_also_for_a_host_that_is_not_sel
         "apply --multi-hop",
         "roll --reboot --only m1 --yes",
         "reset --force",
-        "backup --swarm --yes",
         "recover --lost m2 --yes",
     ] {
         site.expect_refusal(line, "--skip-check mke4").await;
@@ -64,7 +63,7 @@ async fn commands_that_find_no_mke_3_name_mke_4() {
 #[ignore = "slow"]
 async fn a_restore_leads_back_after_all_hosts_have_left_the_swarm() {
     let mut site = Site::installed(&["m1", "w1"], &[]).await;
-    let backup = site.expect("backup --swarm --yes", 0).await;
+    let backup = site.expect("backup --backup-dir backups", 0).await;
     let uninstall = format!(
         "docker run --rm -v /var/run/docker.sock:/var/run/docker.sock mirantis/ucp:{} uninstall-ucp",
         site.mke

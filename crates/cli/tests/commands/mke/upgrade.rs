@@ -70,8 +70,7 @@ async fn mke_is_upgraded_after_a_backup() {
     assert_eq!(ran.status, 0, "{}", ran.stderr);
     assert_eq!(version(&hosts).await, "3.8.12");
     let files = backups(ran.home.path());
-    // The backup and its key.
-    assert_eq!(files.len(), 2, "{files:?}");
+    assert_eq!(files.len(), 1, "{files:?}");
     hosts.forget_counts();
     let again = run(&hosts, &with("3.8.12"), "apply").await;
     assert_eq!((again.status, sent(&hosts).1), (0, 0), "{}", again.stderr);

@@ -49,21 +49,18 @@ async fn status_does_not_call_a_host_lost_that_has_joined_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn recover_and_backup_say_that_a_manager_is_drained() {
-    let mut site = installed(&["m1", "m2"], &[]).await;
+async fn recover_says_that_a_manager_is_drained() {
+    let site = installed(&["m1", "m2"], &[]).await;
     site.on("m1", "docker node update --availability drain m1")
         .await;
     site.wipe("m2").await;
 
     let recovered = site.expect("recover --lost m2 --yes", 0).await;
-    site.hosts.remove("m2");
-    let backup = site.expect("backup --yes", 0).await;
 
     assert_has(
         &recovered.stderr,
         "`docker node update --availability active m1`",
     );
-    assert_has(&backup.stderr, "its node is still drained");
 }
 
 #[tokio::test(start_paused = true)]

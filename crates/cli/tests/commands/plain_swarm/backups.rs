@@ -81,7 +81,6 @@ async fn a_restore_that_loses_its_host_at_any_command_can_be_repeated() {
 #[tokio::test(start_paused = true)]
 async fn an_existing_swarm_is_never_replaced_and_a_lost_one_not_by_accident() {
     let mut site = installed(&["m1"], &[]).await;
-    let plan = site.expect("backup --dry-run", 3).await;
     let backup = Backup::of(&site, "backup --yes").await;
 
     site.expect_refusal(&backup.restore("--yes"), "never replaces an existing one")
@@ -91,7 +90,6 @@ async fn an_existing_swarm_is_never_replaced_and_a_lost_one_not_by_accident() {
     site.cluster = "protect: true";
     let refused = backup.expect(&site, "apply", 1).await;
 
-    assert_has(&plan.stdout, "Outage:");
     assert_has(&warned.stderr, "`apply` creates an empty swarm");
     assert_has(&refused.stderr, "[empty-install]");
 }
@@ -186,20 +184,6 @@ async fn each_kind_ignores_the_backups_of_the_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_leader_is_stopped_rather_than_the_only_replica_of_a_service() {
-    let site = installed(&["m1", "m2", "m3"], &[]).await;
-    site.make_leader("m1");
-    for name in ["m2", "m3"] {
-        let create = format!(
-            "docker service create -q --name on-{name} --constraint node.hostname=={name} nginx"
-        );
-        site.on("m1", &create).await;
-    }
-
-    assert_eq!(site.executor("backup", "stop the engine").await, "m1");
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_forced_swarm_is_given_its_address_pool_again() {
     let mut site = bare("debian-13", &["m1", "m2"], &[]);
     site.edits.push((
@@ -237,6 +221,14 @@ async fn an_interrupted_recovery_sets_the_address_pool_unless_a_manager_has_join
         settle().await;
         if has_joined {
             site.on("m1", "docker node promote w1").await;
+            settle().await;
+            // A restart would now cost the quorum, so that is left to the operator.
+            let failed = site.expect("recover --lost m2 --yes", 1).await;
+            assert_has(
+                &failed.stderr,
+                "run `systemctl restart docker` on this host",
+            );
+            site.on("m1", "systemctl restart docker").await;
             settle().await;
         }
 

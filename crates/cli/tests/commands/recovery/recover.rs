@@ -92,8 +92,19 @@ async fn waits_for_the_services_that_can_return_and_names_the_others() {
 
     let on_survivor = "docker ps --filter name=web --format '{{.Status}}' | grep -c '(healthy)'";
     site.on("m1", &format!("test $({on_survivor}) = 3")).await;
-    assert_has(&ran.stderr, "services lack replicas: db (0/1) [");
+    assert_has(&ran.stderr, "no node to run on: db (0/1) [");
     assert!(site.fleet.elapsed() - started < Duration::from_secs(200));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_host_that_stays_silent_is_given_up_within_seconds() {
+    let site = crate::plain_swarm::installed(&["m1", "m2", "m3"], &[]).await;
+    lose(&site, &["m2", "m3"]).await;
+
+    let ran = site.expect("recover --lost m2,m3 --dry-run", 3).await;
+
+    assert_eq!(ran.stderr.matches("the host does not answer").count(), 2);
+    assert!(!ran.stderr.contains("took longer"), "{}", ran.stderr);
 }
 
 #[tokio::test(start_paused = true)]
@@ -379,16 +390,18 @@ async fn restores_the_newest_good_backup_and_never_removes_mke_without_one() {
     tokio::time::sleep(Duration::from_secs(3 * 3600)).await;
     let newer = site.expect(&format!("backup {directory}"), 0).await;
     std::fs::write(newer.stdout.trim(), "damaged").unwrap();
-    // Without its data, the survivor cannot be backed up.
-    site.on("m1", "rm /var/lib/docker/volumes/ucp-node-certs/_data/*")
-        .await;
+    let fail = r#"case "$*" in *' backup '*) exit 1 ;; esac"#;
+    crate::assumptions::beliefs::wrap(&site, "m1", "docker", fail).await;
     lose(&site, &["m2", "m3"]).await;
 
-    let without = site.expect(RECOVER, 1).await;
+    let unsaved = site.expect(&format!("{RECOVER} {directory}"), 1).await;
+    let waived = format!("{RECOVER} --no-backup");
+    let without = site.expect(&waived, 1).await;
     site.expect("recover --lost m2,m3 --dry-run", 3).await;
     site.on("m1", "docker service inspect ucp-agent").await;
-    let with = site.expect(&format!("{RECOVER} {directory}"), 0).await;
+    let with = site.expect(&format!("{waived} {directory}"), 0).await;
 
+    assert_has(&unsaved.stderr, "with `--no-backup`");
     assert_has(&without.stderr, "MKE was not changed");
     assert_has(&with.stderr, "since the backup, which is 3 hours old");
     site.on("m1", "curl -fk https://127.0.0.1/_ping").await;
@@ -425,7 +438,7 @@ async fn a_backup_is_never_made_on_a_former_manager() {
     let plan = site.expect("backup --swarm --dry-run", 3).await;
 
     assert_eq!(site.executor("backup --swarm", "back up MKE").await, "m1");
-    assert_has(&plan.stdout, "m1: stop the engine");
+    assert_has(&plan.stdout, "m1: copy the state");
 }
 
 #[tokio::test(start_paused = true)]
@@ -464,16 +477,15 @@ async fn notifies_once_with_the_outcome_of_the_whole_command() {
     const NOTIFY: &str = "echo told: $LAUNCHPAD_STATUS $LAUNCHPAD_MESSAGE";
     let words: Vec<&str> = RECOVER.split(' ').chain(["--notify", NOTIFY]).collect();
     let (restorable, broken) = (with_one_survivor().await, with_one_survivor().await);
-    broken
-        .on("m1", "rm /var/lib/docker/volumes/ucp-node-certs/_data/*")
-        .await;
+    let fail = r#"case "$*" in *' backup '*) exit 1 ;; esac"#;
+    crate::assumptions::beliefs::wrap(&broken, "m1", "docker", fail).await;
 
     for (site, outcome, reason) in [
         (restorable, "told: 0 launchpad recover on toy: done", ""),
         (
             broken,
             "told: 1 launchpad recover on toy: failed",
-            "no usable backup",
+            "cannot back up MKE",
         ),
     ] {
         let ran = run_words(&site.fleet, &site.config(), &words, Given::default()).await;

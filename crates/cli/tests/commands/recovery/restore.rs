@@ -1,4 +1,4 @@
-//! Tests `restore` and `backup --swarm`.
+//! Tests `restore`, and the backup of the swarm below MKE.
 
 use std::io::Write as _;
 use std::os::fd::AsRawFd as _;
@@ -9,6 +9,7 @@ use fleet::host::ApiResponse;
 use fleet::port::Firewall;
 use insta::assert_snapshot;
 
+use crate::backup::create::key;
 use crate::backup::files::open_with_gpg;
 use crate::engine::turns::intercept;
 use crate::host::windows::mixed;
@@ -113,9 +114,11 @@ async fn refuses_wrong_backups_before_any_change() {
     site.expect_refusal(&restore, "belong to the cluster `toy`")
         .await;
     site.name = "toy";
+    site.on("m1", "docker swarm update --autolock=true").await;
+    let partial = Backup::of(&site, "backup --skip-check backup-incomplete").await;
     site.hosts = [("m2", "")].into();
     site.expect_refusal(
-        &backup.restore("--yes --swarm"),
+        &partial.restore("--yes --swarm"),
         "does not include the swarm",
     )
     .await;
@@ -237,43 +240,39 @@ async fn accepts_the_name_that_backup_list_shows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_swarm_backup_needs_consent_a_spare_manager_and_no_autolock() {
+async fn a_backup_of_the_swarm_needs_no_consent_and_no_spare_manager() {
     let site = Site::installed(&["m1", "m2", "m3"], &[]).await;
-
-    site.expect("backup --swarm", 2).await;
-    let plan = site.expect("backup --swarm --dry-run", 3).await;
-    site.on("m1", "docker swarm update --autolock=true").await;
-    site.expect_refusal("backup --swarm --yes", "autolock")
-        .await;
-    site.on("m1", "docker swarm update --autolock=false").await;
+    let plan = site.expect("backup --dry-run", 3).await;
     site.fleet.power_off(site.id("m3"));
     settle().await;
-    site.expect_refusal("backup --swarm --yes", "a quorum needs 2")
-        .await;
+
+    let ran = site.expect("backup", 0).await;
 
     assert_snapshot!(plan.transcript());
+    let swarm = PathBuf::from(ran.stdout.trim()).with_added_extension("swarm.gpg");
+    let members = open_with_gpg(&swarm, &key(ran.home.path()));
+    assert!(members.contains(&"swarm/docker-state.json".to_owned()));
+    assert!(!members.contains(&"swarm/worker/".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn keep_spares_the_newest_backup_of_the_swarm_and_gpg_opens_it() {
+async fn keep_spares_the_newest_backup_of_the_swarm() {
     let site = Site::installed(&["m1"], &[]).await;
-    let backup = Backup::of(&site, "backup --swarm --yes").await;
-    let directory = backup.directory.path().display();
+    let backup = Backup::of(&site, "backup").await;
+    site.on("m1", "docker swarm update --autolock=true").await;
 
-    let line = format!("backup --keep 1 --backup-dir {directory}");
-    site.expect(&line, 0).await;
+    let line = "backup --keep 1 --skip-check backup-incomplete";
+    backup.expect(&site, line, 0).await;
 
-    let [swarm, key] = ["swarm.gpg", "key"].map(|end| backup.file.with_added_extension(end));
-    assert!(open_with_gpg(&swarm, &key).contains(&"swarm/docker-state.json".to_owned()));
+    assert!(backup.file.exists());
 }
 
 #[tokio::test(start_paused = true)]
 async fn reads_the_passphrase_from_a_pipe_only_once() {
     let site = Site::installed(&["m1"], &[]).await;
     let backup = Backup::of(&site, "backup").await;
-    let key = std::fs::read(backup.file.with_added_extension("key")).unwrap();
     let (reader, mut writer) = std::io::pipe().unwrap();
-    writer.write_all(&key).unwrap();
+    writer.write_all(crate::PASSPHRASE.as_bytes()).unwrap();
     drop(writer);
 
     let flags = format!("--dry-run --passphrase-file /dev/fd/{}", reader.as_raw_fd());

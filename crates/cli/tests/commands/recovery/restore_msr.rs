@@ -19,7 +19,7 @@ const VOLUMES: &str = "docker volume inspect dtr-images dtr-registry-0000000000f
 
 /// Makes a backup, and returns its run with the command that restores it.
 async fn back_up(fleet: &Fleet) -> (Ran, String) {
-    let ran = run(fleet, CONFIG, "backup").await;
+    let ran = run(fleet, CONFIG, "backup --backup-dir backups").await;
     let restore = format!("restore {} --msr", ran.stdout.trim());
     settle().await;
     (ran, restore)
@@ -87,7 +87,7 @@ async fn refuses_before_any_change() {
     let without_msr = run(
         &fleet,
         &CONFIG.replace("${PASSWORD}", "wrong-password"),
-        "backup",
+        "backup --backup-dir backups",
     )
     .await;
     let without_msr = format!("restore {} --msr", without_msr.stdout.trim());

@@ -34,12 +34,7 @@ async fn no_command_stops_an_engine_that_would_not_return() {
         site.on("m1", &write_settings(settings)).await;
         settle().await;
 
-        for command in [
-            "apply",
-            "backup --swarm --yes",
-            "roll --yes --reboot",
-            "roll --yes -- true",
-        ] {
+        for command in ["apply", "roll --yes --reboot", "roll --yes -- true"] {
             site.expect_refusal(command, reason).await;
         }
         assert_has(&site.expect("status", 0).await.stdout, reason);
@@ -77,12 +72,10 @@ async fn only_the_unhealthy_manager_may_stop_if_mke_has_no_margin() {
     let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     fail_pings(&site, "m3", None).await;
 
-    let backup = site.expect("backup --swarm --yes", 0).await;
+    let plan = site.expect("roll --reboot --only m3 --dry-run", 3).await;
     site.hosts.insert("m2", DEBUG);
 
-    assert_has(&backup.stderr, "m3: stop the engine");
-    assert_has(&backup.stderr, "MKE does not serve on m3");
-    assert_has(&backup.stderr, "m3: MKE was unhealthy before this step");
+    assert_has(&plan.stdout, "MKE does not serve on m3");
     site.expect_refusal("apply", "MKE is not healthy: m3").await;
 }
 
@@ -159,14 +152,14 @@ async fn managers_whose_mke_hangs_are_restarted_once_it_answers() {
 async fn managers_that_the_configuration_omits_are_asked_through_a_listed_one() {
     let mut site = Site::installed(&["m1", "m2", "m3"], &[]).await;
     site.hosts = [("m1", "")].into();
-    site.expect("backup --swarm --yes", 0).await;
+    site.expect("roll --yes --reboot", 0).await;
     settle().await;
     assert_has(&site.expect("status", 0).await.stdout, "3 of 3 healthy");
 
     fail_pings(&site, "m3", None).await;
 
     assert_has(&site.expect("status", 1).await.stdout, "2 of 3 healthy");
-    site.expect_refusal("backup --swarm --yes", "MKE is not healthy: m3")
+    site.expect_refusal("roll --yes --reboot", "MKE is not healthy: m3")
         .await;
 }
 
@@ -239,7 +232,5 @@ async fn an_edit_that_the_engine_cannot_validate_blocks_only_its_own_host() {
 
     site.expect_refusal("roll --yes --reboot", "cannot validate `log-driver`")
         .await;
-    let backup = site.expect("backup --swarm --yes", 0).await;
-
-    assert_has(&backup.stderr, "m1: stop the engine");
+    site.expect("roll --yes --reboot --only m1", 0).await;
 }

@@ -193,9 +193,10 @@ async fn drill_renews_the_context_that_an_earlier_release_has_merged() {
 #[tokio::test(start_paused = true)]
 async fn backups_stay_apart_in_a_shared_directory() {
     let mut machine = Machine::new().await;
+    std::fs::write(machine.home().join("passphrase"), "shared").unwrap();
     machine.site.edits.push((
         "cluster:",
-        "backup: {directory: ~/shared, keep: 1}\n  cluster:",
+        "backup: {directory: ~/shared, passphraseFile: ~/passphrase, keep: 1}\n  cluster:",
     ));
 
     let real = machine.back_up(Real).await;

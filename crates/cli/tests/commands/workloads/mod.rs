@@ -6,6 +6,7 @@ mod bystanders;
 mod canary;
 mod containers;
 mod dependencies;
+mod disasters;
 mod forecast;
 mod history;
 mod managers;

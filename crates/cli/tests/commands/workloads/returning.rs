@@ -150,7 +150,7 @@ async fn the_next_manager_stays_up_if_a_global_task_is_lost() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_backup_of_the_swarm_starts_the_services_that_it_has_ended() {
+async fn a_recovery_starts_the_services_that_it_has_ended() {
     let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
     create(
         &site,
@@ -159,10 +159,14 @@ async fn a_backup_of_the_swarm_starts_the_services_that_it_has_ended() {
     )
     .await;
 
-    let ran = site.expect("backup --swarm --yes", 0).await;
+    for name in ["m2", "m3"] {
+        site.wipe(name).await;
+    }
+
+    let ran = site.expect("recover --lost m2,m3 --yes", 0).await;
 
     assert_has(&ran.log(), "started the service `agent` again");
-    assert_replicas(&site, "agent", "3/3").await;
+    site.on("m1", "docker ps | grep ' agent[.]'").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -346,31 +350,6 @@ async fn ignoring_a_workload_keeps_the_others_protected() {
         "may lose all replicas: default/shop-5d9c, web.",
     );
     assert_has(&ran.stderr, "pass `--ignore-workload slow`");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_backup_of_the_swarm_stops_the_manager_with_the_least_to_lose() {
-    let site = Site::undrained(&["m1", "m2", "m3"], &[]).await;
-    site.make_leader("m1");
-
-    for (node, condition, chosen) in [
-        ("m2", "any", "m3"),
-        ("m3", "on-failure", "m1"),
-        ("m1", "any", "m2"),
-        ("m2", "none", "m1"),
-    ] {
-        create(
-            &site,
-            &format!("{condition}-{node}"),
-            &format!("--restart-condition {condition} --constraint node.hostname=={node}"),
-        )
-        .await;
-
-        assert_eq!(
-            site.executor("backup --swarm", "stop the engine").await,
-            chosen
-        );
-    }
 }
 
 #[tokio::test(start_paused = true)]

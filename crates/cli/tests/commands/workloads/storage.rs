@@ -89,7 +89,6 @@ async fn every_command_that_stops_an_engine_keeps_a_database() {
         (TWO, "w1", "roll --yes --reboot --only w1"),
         (TWO, "w1", "patch --yes --only w1"),
         (TWO, "w1", "apply --yes"),
-        (TWO, "m1", "backup --yes"),
         (&["m1"], "m1", "roll --yes --reboot"),
     ] {
         let mut site = swarm(names).await;

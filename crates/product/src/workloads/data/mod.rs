@@ -11,9 +11,13 @@
 //! | `inventory` | asks hosts for volumes and bind sources |
 //! | `survey` | judges each service once, and tells the other rules that it will not move |
 //! | `pins` | adds and removes the pins during a turn |
+//! | `saved` | lists the storage of services for the manifest of a backup |
+//! | `holds` | pins the services of a forced swarm |
 
+pub(crate) mod holds;
 mod inventory;
 pub(crate) mod pins;
-pub(crate) mod shared_volumes;
+pub(crate) mod saved;
+mod shared_volumes;
 pub(crate) mod survey;
 pub(crate) mod tie;

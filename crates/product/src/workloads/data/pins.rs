@@ -41,7 +41,7 @@ const WATCH: Polling = Polling {
 /// on other nodes before.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(transparent)]
-struct Pinned(BTreeMap<String, BTreeSet<String>>);
+pub(super) struct Pinned(pub(super) BTreeMap<String, BTreeSet<String>>);
 
 impl NodeRecord for Pinned {
     const LABEL: &'static str = "com.mirantis.launchpad.pins";

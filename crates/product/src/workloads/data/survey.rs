@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use phase::Context;
+use phase::{Context, Failure, HostId};
 
-use super::inventory;
 use super::tie::{Candidate, Obstacle, Protection, Tie};
+use super::{inventory, shared_volumes};
 use crate::facts::Availability;
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::{chosen_availability, takes_tasks};
 use crate::workloads::edit::{self, Refusal};
 use crate::workloads::model::{Kind, Workload, Workloads};
 use crate::workloads::read::observer::lock;
+use crate::workloads::read::services::{self, Detail, Services};
 use crate::workloads::service_spec::{Nodes, ServiceSpec};
 use crate::workloads::wait::state::State;
 
@@ -31,14 +32,30 @@ fn with_survey<T>(run: &Run, access: impl FnOnce(&mut Survey) -> T) -> T {
     access(&mut lock(&run.cache::<Mutex<Survey>>()))
 }
 
-/// Forgets the verdicts of an earlier plan.
-pub(crate) fn begin(run: &Run, planned: Nodes) {
-    with_survey(run, |survey| {
+/// Reads the services from a manager, and replaces all verdicts. `planned` are the nodes after the plan.
+pub(crate) async fn take(
+    cx: &Context<ClusterDomain>,
+    hosts: &Hosts,
+    manager: HostId,
+    planned: Nodes,
+) -> Result<Services, Failure> {
+    let state = cx.run.cache::<State>();
+    state.note_hosts(hosts);
+    with_survey(&cx.run, |survey| {
         *survey = Survey {
             planned,
             ..Survey::default()
         };
     });
+    let mut found = services::read(cx, manager, Detail::Specs).await?;
+    let mut members = hosts.cluster.nodes.clone();
+    members.retain(|_, node| !node.is_expelled());
+    shared_volumes::mark(cx, &members, &mut found).await;
+    state.observer.specify(&mut found);
+    update(cx, hosts, &found.workloads).await;
+    // This adds the nodes on which pins will hold them.
+    state.observer.specify(&mut found);
+    Ok(found)
 }
 
 /// Returns what ties a service to its nodes. Jobs, vendor services and ignored ones have no tie.
@@ -50,7 +67,7 @@ pub(crate) fn tie(run: &Run, service: &Workload) -> Option<Tie> {
 }
 
 /// Returns whether a service could have a tie.
-fn is_relevant(service: &Workload) -> bool {
+pub(super) fn is_relevant(service: &Workload) -> bool {
     service.kind == Kind::Replicated
         && service.desired > 0
         && !service.is_vendor

@@ -9,12 +9,11 @@ use super::{interruptions, services};
 use crate::check_id::CheckId;
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::unlisted_nodes::host_of;
+use crate::workloads::data::survey;
 use crate::workloads::data::tie::Protection;
-use crate::workloads::data::{shared_volumes, survey};
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::read::observer::lock;
-use crate::workloads::read::services::{Detail, Services, read};
-use crate::workloads::wait::state::State;
+use crate::workloads::read::services::Services;
 
 #[derive(Default)]
 struct Withheld {
@@ -114,14 +113,5 @@ pub(super) async fn take_services(
     if let Some(found) = with_withheld(&cx.run, |withheld| withheld.services.take()) {
         return found;
     }
-    let state = cx.run.cache::<State>();
-    state.note_hosts(hosts);
-    survey::begin(&cx.run, services::planned_nodes(hosts, plan));
-    let mut found = read(cx, leader, Detail::Specs).await?;
-    shared_volumes::mark(cx, &hosts.cluster.nodes, &mut found).await;
-    state.observer.specify(&mut found);
-    survey::update(cx, hosts, &found.workloads).await;
-    // This adds the nodes on which pins will hold them.
-    state.observer.specify(&mut found);
-    Ok(found)
+    survey::take(cx, hosts, leader, services::planned_nodes(hosts, plan)).await
 }

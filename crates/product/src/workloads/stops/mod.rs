@@ -31,6 +31,7 @@ use crate::swarm::unlisted_nodes::host_of;
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::NodeId;
 use crate::workloads::node_record::{self, NodeRecord};
+use crate::workloads::read::containers::Container;
 use crate::workloads::read::observer::lock;
 use crate::workloads::wait::downtime::Subject;
 use crate::workloads::wait::state::{READ_TIMEOUT, State, warn_unknown};
@@ -68,6 +69,15 @@ struct OpenTurn {
     is_paused: bool,
 }
 
+/// What runs on a host that is about to go down.
+struct Running {
+    tasks: Vec<Task>,
+    /// The short ids of the containers that no restart policy brings back.
+    containers: Vec<String>,
+    /// Whether launchpad has to stop the tasks itself.
+    stops_tasks: bool,
+}
+
 /// The stops of one turn.
 pub(crate) struct Stops {
     subject: Subject,
@@ -84,6 +94,14 @@ impl Stops {
         }
     }
 
+    pub(crate) fn of_forced(host: HostId, node: &str) -> Self {
+        Self::new(Subject {
+            host,
+            node: NodeId::new(node),
+            interruption: Interruption::Restart,
+        })
+    }
+
     /// Stores what runs before a step that may stop the engine. If the step is certain to do so, stops
     /// the tasks that the engine would kill.
     pub(crate) async fn take_down(
@@ -92,9 +110,8 @@ impl Stops {
         step: &AnyStep,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
-        let Subject { host, node, .. } = &self.subject;
-        let facts = &hosts[*host].facts;
-        if !facts.engine_runs() {
+        let host = &self.subject.host;
+        if !hosts[*host].facts.engine_runs() {
             return Ok(());
         }
         let read = || containers::running(cx, *host);
@@ -109,7 +126,49 @@ impl Stops {
         let manager = self.subject.manager(&cx.run);
         let tasks = tasks::running(cx, manager, listed, self.admitted).await?;
         let stops_tasks = step.has(Effect::StopsEngine) && tasks.iter().any(Task::needs_time);
+        let running = Running {
+            tasks,
+            containers: unprotected,
+            stops_tasks,
+        };
+        self.stop(cx, hosts, running).await
+    }
 
+    /// Like [`Self::take_down`], before the restart of a forced manager. Forcing stops its tasks in
+    /// the background, so those of `earlier` count, too.
+    pub(crate) async fn take_down_forced(
+        &self,
+        cx: &Context<ClusterDomain>,
+        earlier: Vec<Container>,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        let host = self.subject.host;
+        let read = || containers::running(cx, host);
+        let (mut listed, unprotected) = retry(cx, host, "list the containers", read).await?;
+        let known: BTreeSet<String> = listed.iter().map(|it| it.id.clone()).collect();
+        listed.extend(earlier.into_iter().filter(|it| !known.contains(&it.id)));
+        let tasks = tasks::running(cx, Some(host), listed, Instant::now()).await?;
+        let running = Running {
+            stops_tasks: tasks.iter().any(Task::needs_time),
+            tasks,
+            containers: unprotected,
+        };
+        self.stop(cx, hosts, running).await
+    }
+
+    async fn stop(
+        &self,
+        cx: &Context<ClusterDomain>,
+        hosts: &Hosts,
+        running: Running,
+    ) -> Result<(), Failure> {
+        let Subject { host, node, .. } = &self.subject;
+        let facts = &hosts[*host].facts;
+        let Running {
+            tasks,
+            containers: unprotected,
+            stops_tasks,
+        } = running;
         let mut record: Stopped = node_record::load(hosts, node)?;
         if record.is_empty() || record.engine == identity(facts) {
             record.engine = identity(facts);
@@ -176,14 +235,19 @@ impl Stops {
     }
 }
 
-/// Starts what earlier runs have stopped on the hosts for which `is_due` holds.
+/// Starts what earlier runs have stopped on the hosts for which `is_due` holds, and what this run has
+/// stopped for the restart of a forced manager.
 pub(crate) async fn resume(
     cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     is_due: impl Fn(HostId) -> bool + Send + Sync,
 ) -> Result<(), Failure> {
     let state = cx.run.cache::<State>();
-    for node in node_record::inherited::<Stopped>(hosts) {
+    let mut nodes = node_record::inherited::<Stopped>(hosts);
+    if cx.run.repairs_disaster() {
+        nodes.extend(node_record::written::<Stopped>(hosts));
+    }
+    for node in nodes {
         // A node that is out of service gets its containers back with its own turn.
         if state.ledger().is_away(&node) {
             continue;

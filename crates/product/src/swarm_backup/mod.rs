@@ -1,40 +1,47 @@
-//! Backs up the state of the swarm, alone or as a part of a backup of MKE, following
-//! <https://docs.mirantis.com/mke/current/ops/disaster-recovery/back-up-swarm.html>. The engine of
-//! one manager is stopped meanwhile, so that its files do not change.
+//! Backs up the state of the swarm from a running manager, alone or as a part of a backup of MKE.
+//!
+//! Raft must survive a crash, so its files at one moment are a valid backup. The log records that a
+//! change is committed only together with the next change, and a forced swarm discards what is not
+//! committed. So a node is written first, and the copy must reach the version that this has left.
 
-use std::fmt;
 use std::time::Duration;
+use std::{fmt, io};
 
 use async_trait::async_trait;
 use config::{Stack, Suggest, Version};
-use phase::event::AVAILABILITY;
 use phase::step::REQUESTED;
 use phase::{
-    Check, Cleanup, Context, Disruption, Failure, Finding, Known, Phase, Plan, Scope, Step,
+    Check, Context, Disruption, Failure, Finding, HostId, Phase, Plan, Polled, Polling, Scope,
+    Step, StepKind,
 };
 use rig::command::{Command, Effect};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde::Serialize;
-use serde_json::json;
 
-use crate::archive::stored_backup::{Details, Part, Reason, SWARM_ADDRESS, SWARM_ENGINE};
-use crate::backup::back_up_mke::warn_if_unproved;
+use crate::archive::stored_backup::{
+    Details, Part, Reason, SWARM_ADDRESS, SWARM_ENGINE, SWARM_INDEX, SWARM_STORAGE,
+};
+use crate::backup::completeness;
 use crate::backup::origin::origin;
 use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
 use crate::check_id::CheckId;
-use crate::discovery::emit_fact;
-use crate::engine::restart::{start, wait_until_ready};
-use crate::facts::{Availability, Certificate, Facts, UnitState};
+use crate::facts::Facts;
 use crate::host::checks::privilege;
-use crate::run::receive::{ChunkSink, Transfer, receive_to_end};
-use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
+use crate::run::receive::{ChunkSink, Transfer, receive};
+use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::majority::stale_copy;
-use crate::swarm::{cluster_name, health, pool_flags};
+use crate::swarm::{cluster_name, nodes, pool_flags};
+use crate::workloads::data::saved;
 
-const BACK_UP: &str = include_str!("scripts/back_up_swarm.sh");
+const BACK_UP: &str = include_str!("copy_state.sh");
 const FAILED: &str = "cannot back up the swarm";
+
+/// What the script reports if the copy may be inconsistent.
+const CHANGED: &str = "the files have changed during the copy";
+
+/// Timeout for all attempts. The state of a large swarm takes minutes on a slow connection.
+const TIMEOUT: Duration = Duration::from_mins(30);
+const MAX_ATTEMPTS: usize = 20;
 
 #[derive(Clone)]
 pub(crate) struct BackUpSwarm(pub(crate) Backups);
@@ -44,7 +51,7 @@ pub(crate) struct CopyState;
 
 impl fmt::Display for CopyState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("stop the engine, copy the state of the swarm to this machine, and start it")
+        f.write_str("copy the state of the swarm to this machine")
     }
 }
 
@@ -65,41 +72,24 @@ impl Phase<ClusterDomain> for BackUpSwarm {
     }
 
     fn plan(&self, hosts: &Hosts) -> Plan<CopyState> {
+        if completeness::autolock(hosts).is_some() {
+            return Plan::skip("the swarm has autolock enabled");
+        }
         let former = &hosts.cluster.old_managers().returned;
         let members = hosts.facts();
         let members = members.filter(|(id, facts)| !facts.nodes.is_empty() && !former.contains(id));
-        let chosen = members.min_by_key(|(_, facts)| {
-            let engine = &facts.engine;
-            let may_not_return = engine.has_edited_settings || engine.unit == UnitState::Masked;
-            (
-                may_not_return || facts.is_unwritable(),
-                // A majority may depend on the healthy managers.
-                facts.mke_health(),
-                facts.probed.fragile_services,
-                // An election pauses only the API, and for a shorter time than a database is down.
-                facts.probed.sole_services,
-                facts.restart_order(),
-            )
-        });
+        // A restore needs the address of this manager, so the choice does not follow the leader.
+        let chosen = members.min_by_key(|(_, facts)| facts.is_unwritable());
         let steps = chosen.map(|(id, _)| {
-            let step = Step::new(id, CopyState, REQUESTED, Disruption::Restart);
-            step.on_failure(Cleanup::Restore("start the engine"))
+            let step = Step::new(id, CopyState, REQUESTED, Disruption::Live);
+            let step = step.doing([phase::Effect::BacksUp]);
+            step.of_kind(StepKind::Backup)
         });
         Plan::steps_or_skip(Vec::from_iter(steps), "no manager is in a swarm")
     }
 
-    fn predict(&self, step: &Step<&CopyState>, hosts: &mut Hosts) {
-        hosts[step.host].facts.engine.started = Some(Known::AfterApply);
-    }
-
-    fn changes(&self) -> Option<Aspect> {
-        Some(Aspect::Everything)
-    }
-
-    /// A repeated attempt would stop the engine again without a new safety check.
-    fn is_repeatable(&self) -> bool {
-        false
-    }
+    /// A backup changes nothing on the hosts.
+    fn predict(&self, _: &Step<&CopyState>, _: &mut Hosts) {}
 
     async fn run(
         &self,
@@ -107,8 +97,47 @@ impl Phase<ClusterDomain> for BackUpSwarm {
         step: &Step<&CopyState>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let (id, facts) = (step.host, &hosts[step.host].facts);
-        let (store, details) = (&self.0.store, details(facts));
+        let (id, hosts) = (step.host, &*hosts);
+        let mut details = details(&hosts[id].facts);
+        let storage = saved::list(cx, hosts, id).await?;
+        details.extend(storage.map(|text| (SWARM_STORAGE.to_owned(), text)));
+
+        let mut attempts = 0;
+        let what = "a consistent copy of the swarm";
+        let copied = cx.wait_until(id, what, Polling::until(TIMEOUT), || {
+            attempts += 1;
+            let is_last = attempts == MAX_ATTEMPTS;
+            let attempt = self.copy(cx, id, hosts, details.clone());
+            async move {
+                match attempt.await? {
+                    Polled::NotYet(reason) if is_last => Err(Failure::new(format!(
+                        "{FAILED}: none of {MAX_ATTEMPTS} copies was sound; the last: {reason}"
+                    ))
+                    .hint(
+                        "see the log of the engine on this host. To back up another manager, \
+                         list that one first in `spec.hosts`",
+                    )),
+                    polled => Ok(polled),
+                }
+            }
+        });
+        copied.await
+    }
+}
+
+impl BackUpSwarm {
+    /// Makes one attempt. A copy that is inconsistent or out of date is discarded.
+    async fn copy(
+        &self,
+        cx: &Context<ClusterDomain>,
+        id: HostId,
+        hosts: &Hosts,
+        mut details: Details,
+    ) -> Result<Polled<()>, Failure> {
+        let facts = &hosts[id].facts;
+        let index = nodes::rewrite(cx, id, facts).await?;
+        details.insert(SWARM_INDEX.to_owned(), index.to_string());
+        let store = &self.0.store;
         let opened = if cx.run.has(Stack::Mke) {
             store.open_part(Part::Swarm, details)
         } else {
@@ -119,42 +148,30 @@ impl Phase<ClusterDomain> for BackUpSwarm {
             store.open(origin(hosts, &release, Reason::Requested), details)
         };
         let mut part = opened.await.map_err(cannot_write)?;
-        let command = Command::script(BACK_UP, Effect::Change)
-            .arg(facts.engine_data())
+        let command = Command::script(BACK_UP, Effect::Read)
+            .args([&facts.engine_data(), CHANGED])
             .title("back up the swarm")
             .elevated();
         let transfer = Transfer {
-            name: "swarm state",
+            name: "backup of the swarm",
             failed: FAILED,
             silence: Duration::from_secs(600),
         };
-        let leaves =
-            "the engine of this host was stopped for the backup, and starts again by itself";
-        let ended = receive_to_end(cx, id, command, &transfer, &mut part, leaves).await?;
+        let ended = receive(cx, id, command, &transfer, &mut part).await?;
+        if ended.stderr.contains(CHANGED) {
+            return Ok(Polled::NotYet(CHANGED.to_owned()));
+        }
         if !ended.status.success() {
             let command = ended.as_failed("back up the swarm".to_owned());
             return Err(Failure::new(FAILED).command(command));
         }
-        let kept = part.keep().await.map_err(cannot_write)?;
-        warn_if_unproved(cx, &kept.backup, Part::Swarm);
-        wait_until_ready(cx, id, &*facts.platform()?, true).await?;
-        // A node that stays drained or paused must not be called back in service.
-        if let Some(node) = facts.node_id().and_then(|own| facts.nodes.get(own))
-            && node.availability != Availability::Active
-        {
-            emit_fact(cx, id, AVAILABILITY, json!(node.availability));
+        match part.keep().await {
+            Ok(_) => Ok(Polled::Done(())),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                Ok(Polled::NotYet(error.to_string()))
+            }
+            Err(error) => Err(cannot_write(error)),
         }
-        health::gate(cx, id, hosts).await
-    }
-
-    async fn clean_up(
-        &self,
-        cx: &Context<ClusterDomain>,
-        step: &Step<&CopyState>,
-        hosts: &mut Hosts,
-    ) -> Result<bool, Failure> {
-        start(cx, step.host, &hosts[step.host].facts).await?;
-        Ok(true)
     }
 }
 
@@ -182,21 +199,10 @@ impl Check<ClusterDomain> for BackUpSwarm {
             let message = "there is nothing to back up: no manager is in a swarm that has a leader";
             found.push(CheckId::NoSwarm.error(None, message, hint));
         }
+        found.extend(completeness::autolock(hosts));
         found.extend(self.0.finding(&hosts.run, ""));
         found
     }
-}
-
-/// Returns when a certificate in PEM format expires, in Unix seconds.
-pub fn certificate_expiry(pem: &[u8]) -> Option<i64> {
-    let certificate = Certificate::read(&CertificateDer::from_pem_slice(pem).ok()?)?;
-    certificate.expires().as_secs().try_into().ok()
-}
-
-/// Returns the id of the node that a certificate in PEM format was issued to.
-pub fn certificate_node(pem: &[u8]) -> Option<String> {
-    let certificate = Certificate::read(&CertificateDer::from_pem_slice(pem).ok()?)?;
-    Some(certificate.name().to_owned())
 }
 
 fn details(facts: &Facts) -> Details {
