@@ -1,4 +1,4 @@
-//! Ctrl-C during each part of a backup: one signal lets the part finish, and two leave nothing that blocks the next run.
+//! Ctrl-C during each part of a backup: one signal lets a vendor's tool finish, and two leave nothing that blocks the next run.
 
 use std::time::Duration;
 
@@ -16,8 +16,6 @@ use crate::recipe::packages::NEW_CHANNEL;
 
 /// Timeout for launchpad to react to a signal, or to finish.
 const END: Duration = Duration::from_secs(180);
-
-const SWARM_BACKUP: [&str; 3] = ["backup", "--swarm", "--yes"];
 
 /// Prints the id of a running backup tool.
 const TOOL: &str = "docker ps --no-trunc | awk '/--sim-hold/ { print $1 }' | grep .";
@@ -125,25 +123,20 @@ async fn release(test: &mut TestContext, host: &Host, when: &str) -> Result<()> 
 async fn interrupt_swarm_backup(test: &mut TestContext, config: &Config) -> Result<()> {
     let host = test.lab.host("m1")?.clone();
     let hold = format!("touch {TAR_HOLD}; while [ -e {TAR_HOLD} ]; do sleep 0.1; done");
-    host.wrap("tar", &format!(r#"*" swarm") {hold} ;;"#))
+    host.wrap("tar", &format!(r#"*" swarm "*) {hold} ;;"#))
         .await?;
     let (is_held, release) = (format!("test -e {TAR_HOLD}"), format!("rm {TAR_HOLD}"));
-    let engine_runs = "systemctl is-active docker";
 
-    let running = interrupt(test, config, &SWARM_BACKUP, &host, &is_held).await?;
+    // The copy changes nothing, so one signal discards it.
+    let mut running = test.start(config, &["backup"])?;
+    running.until(wait_for(&host, &is_held)).await?;
+    running.signal(Signal::INT)?;
+    let text = running.finish(END).await?.expect(INTERRUPTED)?.text();
+    test.check_contains(&text, "the partial data was discarded");
     host.sh(&release).await?;
-    running.finish(END).await?.expect(INTERRUPTED)?;
-    host.sh(engine_runs).await?;
-    converged::check(test, MKE_VERSIONS[0]).await?;
-
-    let running = interrupt(test, config, &SWARM_BACKUP, &host, &is_held).await?;
-    test.check_contains(&quit(running).await?, "starts again by itself");
-    host.sh(&release).await?;
-    wait_for(&host, engine_runs).await?;
-    converged::check(test, MKE_VERSIONS[0]).await?;
 
     host.remove_wrapper("tar").await?;
-    test.expect(config, &SWARM_BACKUP, 0).await.map(drop)
+    test.expect(config, &["backup"], 0).await.map(drop)
 }
 
 /// Starts a command, and sends the first signal as soon as `is_held` succeeds on `host`.

@@ -1,6 +1,8 @@
 //! Maintenance with default settings keeps a real PostgreSQL with its data, and gives back what it took.
 
 pub(super) mod container_start;
+pub(super) mod copies;
+pub(super) mod disaster;
 pub(super) mod site;
 
 use std::time::Duration;

@@ -17,11 +17,13 @@ const PACKAGE: &str = "postgresql-15";
 const COLLECT: &str = r"
 set -eu
 cd /usr/lib/postgresql/15
-programs=$(realpath bin/postgres bin/initdb bin/psql lib/plpgsql.so lib/dict_snowball.so)
+programs=$(realpath bin/postgres bin/initdb bin/psql bin/pg_dump lib/plpgsql.so lib/dict_snowball.so)
 libraries=$(ldd $programs | grep -o '/[^ ]* (' | tr -d ' (' | sort -u)
 mkdir /image
 cp -RL --parents $programs $libraries /usr/share/postgresql/15/[!m]* /usr/share/zoneinfo/UTC \
     /etc/passwd /etc/group /image
+mkdir -p /image/bin
+cp bin/psql bin/pg_dump /image/bin
 ";
 
 /// Collects the files unless they are cached. Returns each file on this machine, with its path in the image.

@@ -8,9 +8,7 @@ use super::{STATUS, mesh};
 use crate::case::interrupted::wait_for;
 use crate::case::swarm::recovery::{back_up, lose};
 use crate::case::{TestContext, converged};
-use crate::lab::{BOOT, Flavour, Host, traffic};
-
-const RESTART: &str = "systemctl restart docker";
+use crate::lab::{Flavour, Host, traffic};
 
 pub(super) async fn reboot(test: &mut TestContext) -> Result<()> {
     let (config, hosts) = (test.lab.swarm_config(), test.lab.hosts.clone());
@@ -44,7 +42,6 @@ pub(super) async fn restore(test: &mut TestContext) -> Result<()> {
     test.lab.hosts.sort_by_key(|host| host.name);
     test.expect(&config, &["restore", &backup, "--yes"], 0)
         .await?;
-    restart_if_cut_off(test).await?;
     test.moment("after-restore").await?;
     check(test, "after the restore").await
 }
@@ -60,26 +57,9 @@ pub(super) async fn recover(test: &mut TestContext) -> Result<()> {
     let lost = lose(test, &["w1"]).await?;
     wait_for(test.lab.host("m1")?, "! docker node ls").await?;
     let recover = ["recover", "--lost", &lost, "--yes"];
-    let printed = test.expect(&config, &recover, 0).await?;
-    if restart_if_cut_off(test).await? {
-        test.check_contains(&printed, &format!("run `{RESTART}` on"));
-    }
+    test.expect(&config, &recover, 0).await?;
     test.moment("after-recover").await?;
     check(test, "after the recovery").await
-}
-
-/// A race in the engine can leave a forced manager without overlay networks. Cures that as docs/recovery.md says,
-/// and returns whether it was needed.
-async fn restart_if_cut_off(test: &TestContext) -> Result<bool> {
-    let manager = test.lab.host("m1")?;
-    let script = "for _ in $(seq 60); do ss -Hltn sport = 7946 | grep . && break; sleep 1; done";
-    let gossip = manager.exec(["sh", "-c", script]).within(BOOT);
-    let is_cut_off = gossip.run().await?.text().is_empty();
-    if is_cut_off {
-        test.say("the forced engine has lost its overlay networks, and is restarted");
-        manager.exec(RESTART.split(' ')).within(BOOT).run().await?;
-    }
-    Ok(is_cut_off)
 }
 
 async fn check(test: &mut TestContext, when: &str) -> Result<()> {

@@ -134,22 +134,13 @@ impl Site {
         test: &mut TestContext,
         stops: usize,
     ) -> Result<()> {
-        let list =
-            "docker service ls --format '{{.Name}} {{.Replicas}}' | grep -E '^(site_|web)' | xargs";
-        let replicas = self.manager.sh(list).await?;
-        let complete = "site_db 1/1 site_reports 1/1 web 2/2";
-        test.check_equal("the replicas", replicas.text(), complete);
+        self.check_replicas(test).await?;
         self.check_database(test, stops).await?;
 
         let state = "docker inspect --format '{{.State.Status}}' tool";
         let state = self.home.sh(state).await?;
         test.check_equal("the container `tool`", state.text(), "running");
-        for (name, spec) in self.read_specs().await? {
-            let original = self.specs.get(&name).unwrap_or(&Value::Null);
-            test.check(spec == *original, || {
-                format!("the spec of `{name}` has changed:\nfrom {original}\nto   {spec}")
-            });
-        }
+        self.check_specs(test).await?;
         let nodes = self.manager.sh(NODES).await?.stdout;
         test.check_equal("the nodes and their labels", &nodes, &self.nodes);
         let littered = hosts_where(test, LEFTOVERS).await?;
@@ -157,7 +148,36 @@ impl Site {
         Ok(())
     }
 
-    async fn check_database(&mut self, test: &mut TestContext, stops: usize) -> Result<()> {
+    /// Checks the site on new hosts, which have the old names. No row was written after the dump.
+    pub(super) async fn check_restored(&mut self, test: &mut TestContext) -> Result<()> {
+        let volumes = hosts_where(test, &format!("test -d {DATA}")).await?;
+        let home = self.home.name.to_string();
+        test.check_equal("the hosts with the volume", &volumes, &home);
+        self.check_replicas(test).await?;
+        self.check_rows(test).await?;
+        self.check_specs(test).await
+    }
+
+    async fn check_replicas(&self, test: &mut TestContext) -> Result<()> {
+        let list =
+            "docker service ls --format '{{.Name}} {{.Replicas}}' | grep -E '^(site_|web)' | xargs";
+        let replicas = self.manager.sh(list).await?;
+        let complete = "site_db 1/1 site_reports 1/1 web 2/2";
+        test.check_equal("the replicas", replicas.text(), complete);
+        Ok(())
+    }
+
+    async fn check_specs(&self, test: &mut TestContext) -> Result<()> {
+        for (name, spec) in self.read_specs().await? {
+            let original = self.specs.get(&name).unwrap_or(&Value::Null);
+            test.check(spec == *original, || {
+                format!("the spec of `{name}` has changed:\nfrom {original}\nto   {spec}")
+            });
+        }
+        Ok(())
+    }
+
+    async fn check_rows(&mut self, test: &mut TestContext) -> Result<()> {
         self.writer.wait_ready().await?;
         let lost = self.writer.count_lost(&test.lab.hosts, DATABASE).await?;
         let rows = self.writer.acknowledged();
@@ -167,6 +187,12 @@ impl Site {
         test.check(lost == 0, || {
             format!("{lost} of {rows} acknowledged rows are lost")
         });
+
+        Ok(())
+    }
+
+    async fn check_database(&mut self, test: &mut TestContext, stops: usize) -> Result<()> {
+        self.check_rows(test).await?;
 
         // A pin that replaces the task would add a stop.
         let history = self.home.sh(&format!("xargs <{DATA}/history")).await?;

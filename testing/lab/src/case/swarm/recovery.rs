@@ -31,7 +31,7 @@ const POOL: &str = "10.200.";
 /// Succeeds while a swarm is forced. The brackets keep the pattern from matching its own shell.
 const FORCING: &str = "pgrep -f '[-]-force-new-cluster'";
 
-/// Gives the node an expired certificate whenever its engine is stopped, which is when a backup copies it.
+/// Replaces the file of the node's certificate with an expired one. The running engine does not read it again.
 /// The swarm issues none that expires within a test, so it gets a CA whose key is known.
 const EXPIRE: &str = r"set -e
     cd /root
@@ -44,10 +44,7 @@ const EXPIRE: &str = r"set -e
     openssl x509 -in valid.crt -x509toreq -key ca.key -copy_extensions copy -out node.csr
     openssl x509 -req -in node.csr -copy_extensions copy -force_pubkey node.pub \
         -CA ca.crt -CAkey ca.key -set_serial 1 -days 0 -out expired.crt
-    mkdir -p /etc/systemd/system/docker.service.d
-    printf '[Service]\nExecStopPost=/bin/cp /root/expired.crt %s\nExecStartPre=/bin/cp /root/valid.crt %s\n' $own $own \
-        >/etc/systemd/system/docker.service.d/expire.conf
-    systemctl daemon-reload";
+    cp expired.crt $own";
 
 /// Replaces all managers with bare hosts of a newer release, and then loses two of them.
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
@@ -84,20 +81,22 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
     test.expect(&config(test), &["apply"], 0).await?;
     test.lab.host("m1")?.sh(&format!("{FILL}\n{PLANT}")).await?;
     check(test, "before-the-backup").await?;
+    let manager = test.lab.host("m1")?.clone();
+    manager
+        .wrap("tar", r#"*" swarm "*) touch /run/copying; sleep 5 ;;"#)
+        .await?;
     kill(
         test,
         &config(test),
-        &["backup", "--yes"],
-        test.lab.host("m1")?,
-        "! systemctl is-active docker.socket",
+        &["backup"],
+        &manager,
+        "test -e /run/copying",
     )
     .await?;
-    // Unlike a query, this does not start the engine through its socket.
-    wait_for(
-        test.lab.host("m1")?,
-        "systemctl is-active docker.socket && systemctl is-active docker.service",
-    )
-    .await?;
+    manager.remove_wrapper("tar").await?;
+    wait_for(&manager, "! pgrep -f '[t]ar -czf'").await?;
+    let keys = manager.sh("find / -xdev -name swarm-node.key -o -name '*.wal' | grep -v ^/var/lib/docker/swarm/; true").await?;
+    test.check_equal("the copies that a killed backup has left", keys.text(), "");
     test.moment("after-backup").await?;
     check(test, "after-the-killed-backup").await?;
     test.lab.host("m1")?.sh(EXPIRE).await?;
@@ -132,7 +131,7 @@ pub(crate) async fn single_node(test: &mut TestContext) -> Result<()> {
 
 /// Returns the path of a new backup.
 pub(crate) async fn back_up(test: &TestContext, config: &Config) -> Result<String> {
-    let printed = test.expect(config, &["backup", "--yes"], 0).await?;
+    let printed = test.expect(config, &["backup"], 0).await?;
     let path = printed.lines().find(|line| line.starts_with('/'));
     Ok(path.context("`backup` has printed no path")?.to_owned())
 }
@@ -173,7 +172,7 @@ pub(crate) async fn lose(test: &mut TestContext, names: &[&str]) -> Result<Strin
     Ok(addresses.join(","))
 }
 
-pub(super) async fn add(test: &mut TestContext, names: &[&str]) -> Result<()> {
+pub(crate) async fn add(test: &mut TestContext, names: &[&str]) -> Result<()> {
     let names = names.iter().map(|name| name.parse());
     let names = names.collect::<Result<Vec<Name>>>()?;
     test.lab.add_hosts(&names, Flavour::Debian13).await
