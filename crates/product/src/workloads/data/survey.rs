@@ -12,6 +12,7 @@ use crate::facts::Availability;
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::{chosen_availability, takes_tasks};
 use crate::workloads::edit::{self, Refusal};
+use crate::workloads::ids::NodeId;
 use crate::workloads::model::{Kind, Workload, Workloads};
 use crate::workloads::read::observer::lock;
 use crate::workloads::read::services::{self, Detail, Services};
@@ -121,7 +122,8 @@ async fn judge(cx: &Context<ClusterDomain>, hosts: &Hosts, services: &Workloads)
     let present = &hosts.cluster.nodes;
     let planned = with_survey(&cx.run, |survey| survey.planned.clone());
     let candidates = new.into_iter();
-    let candidates = candidates.filter_map(|service| candidate(service, present, &planned));
+    let candidates =
+        candidates.filter_map(|service| candidate(&cx.run, service, present, &planned));
     let candidates: Vec<_> = candidates.collect();
     let inventory = inventory::take(cx, &candidates).await;
 
@@ -150,6 +152,7 @@ async fn judge(cx: &Context<ClusterDomain>, hosts: &Hosts, services: &Workloads)
 }
 
 fn candidate<'a>(
+    run: &Run,
     service: &'a Workload,
     present: &'a Nodes,
     planned: &'a Nodes,
@@ -159,7 +162,12 @@ fn candidate<'a>(
     let others = present.iter().chain(planned);
     let others = others.filter(|(id, node)| !homes.contains(id.as_str()) && spec.permits(id, node));
     let permitted: BTreeSet<&str> = others.map(|(id, _)| id.as_str()).collect();
-    let is_open = |id: &&str| present.get(*id).is_some_and(takes_tasks);
+    // A lost manager has not been marked as down yet, but will neither answer nor get a task.
+    let is_read = |id: &str| run.cache::<State>().host_of(&NodeId::new(id)).is_some();
+    let is_open = |id: &&str| {
+        let node = present.get(*id);
+        node.is_some_and(|node| takes_tasks(node) && (!node.is_expelled() || is_read(id)))
+    };
     (!homes.is_empty()).then(|| Candidate {
         service,
         spec,
