@@ -13,7 +13,6 @@ use pgp::packet::{
     ProtectedDataConfig, SymEncryptedProtectedDataConfig, SymKeyEncryptedSessionKey,
 };
 use pgp::types::{Password, Seipdv1ReadMode, StringToKey};
-use rand_0_8::rngs::OsRng;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::held::Held;
@@ -32,9 +31,11 @@ impl PassphraseKind {
         /// The coded count for 65,536 bytes (RFC 4880, section 3.7.1.3).
         const SHORT: u8 = 96;
         match self {
-            Self::Given => StringToKey::new_default(OsRng),
+            Self::Given => StringToKey::new_default(&mut rand::rng()),
             // A slow derivation only hinders guessing, and is repeated for every read of a part.
-            Self::Generated => StringToKey::new_iterated(OsRng, HashAlgorithm::Sha256, SHORT),
+            Self::Generated => {
+                StringToKey::new_iterated(&mut rand::rng(), HashAlgorithm::Sha256, SHORT)
+            }
         }
     }
 }
@@ -48,13 +49,13 @@ pub(crate) fn encrypt(
 ) -> io::Result<()> {
     let mut out = BufWriter::new(out);
     let message = MessageBuilder::from_reader("", plain);
-    let mut message = message.seipd_v1(OsRng, SymmetricKeyAlgorithm::AES256);
+    let mut message = message.seipd_v1(&mut rand::rng(), SymmetricKeyAlgorithm::AES256);
     let password = Password::from(passphrase.expose_secret());
     message
         .encrypt_with_password(kind.key_derivation(), &password)
         .map_err(io::Error::other)?;
     message
-        .to_writer(OsRng, &mut out)
+        .to_writer(&mut rand::rng(), &mut out)
         .map_err(io::Error::other)?;
     out.flush()
 }

@@ -26,18 +26,15 @@ fn main() -> ExitCode {
                 let arguments: Vec<OsString> = std::env::args_os().collect();
                 let running = tokio::spawn(cli::run(world, arguments));
                 match running.await {
-                    Ok(status) => status,
+                    Ok(status) => ExitCode::from(status),
                     Err(panicked) => std::panic::resume_unwind(panicked.into_panic()),
                 }
             }
-            Err(error) => {
-                real::startup_error("cannot handle signals", &error);
-                1
-            }
+            Err(error) => real::startup_error("cannot handle signals", &error),
         }
     });
     terminal.restore();
     // Threads that read stdin or the terminal may be blocked in the kernel, so do not join them.
     runtime.shutdown_background();
-    ExitCode::from(status)
+    status
 }

@@ -69,7 +69,7 @@ impl StoredRun {
         let (time, rest) = name.split_once('-')?;
         let started_at = jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ", time).ok()?;
         let started_at = started_at
-            .to_zoned(jiff::tz::TimeZone::UTC)
+            .to_zoned_datetime(jiff::tz::TimeZone::UTC)
             .ok()?
             .timestamp();
         // If two runs have the same name, the second gets the suffix `-2`.

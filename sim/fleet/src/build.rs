@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use rand::RngExt as _;
+
 use crate::files::{Content, Credentials, Follow, Kind, Mount};
 use crate::handle::Fleet;
 use crate::host::{Host, Init, Route};

@@ -13,7 +13,7 @@ const CONVERSIONS: &str = "%ntsYymdeHIMSpjuwaAbhBFTRDzZ";
 /// Formats a time like `strftime`. Returns `None` if a conversion is not simulated.
 pub fn format(format: &str, time: Duration) -> Option<String> {
     let instant = Timestamp::UNIX_EPOCH.checked_add(time).ok()?;
-    let utc = instant.to_zoned(TimeZone::UTC);
+    let utc = instant.to_zoned_datetime(TimeZone::UTC);
     let convert = |directive: &str| strtime::format(directive, &utc).ok();
     let mut text = String::new();
     let mut rest = format.chars();
@@ -78,7 +78,7 @@ pub fn parse(text: &str, now: Duration) -> Option<Duration> {
     let text = text.strip_suffix("+00:00").unwrap_or(text);
     let (date, clock) = text.split_once(['T', ' ']).unwrap_or((text, "0:0:0"));
     let midnight = Date::strptime("%Y-%m-%d", date).ok()?;
-    let midnight = midnight.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    let midnight = midnight.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
     let parts: Vec<&str> = clock.trim().split(':').collect();
     let (hour, minute): (i64, i64) = (parts.first()?.parse().ok()?, parts.get(1)?.parse().ok()?);
     let second: f64 = parts.get(2).map_or(Some(0.0), |part| part.parse().ok())?;

@@ -106,11 +106,7 @@ async fn power_shell(call: &mut Call) -> u32 {
 }
 
 fn decoded(text: &str) -> String {
-    let bytes = STANDARD.decode(text).unwrap_or_default();
-    let units = bytes
-        .chunks_exact(2)
-        .map(|pair| u16::from_le_bytes([pair[0], pair[1]]));
-    String::from_utf16_lossy(&units.collect::<Vec<u16>>())
+    String::from_utf16le_lossy(&STANDARD.decode(text).unwrap_or_default())
 }
 
 /// Simulates `start.ps1`, which reads a script from stdin and runs it.

@@ -47,10 +47,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 fn text(bytes: &[u8]) -> String {
-    let units = bytes
-        .chunks_exact(2)
-        .map(|pair| u16::from_le_bytes([pair[0], pair[1]]));
-    String::from_utf16_lossy(&units.collect::<Vec<_>>())
+    String::from_utf16le_lossy(bytes)
 }
 
 fn number(message: &[u8], at: usize) -> Option<u32> {

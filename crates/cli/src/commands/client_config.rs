@@ -156,7 +156,7 @@ pub(super) fn stage(world: &mut World, target: &Path) -> Result<Staging, CliErro
     Ok(Staging::create(
         target,
         &id,
-        SystemTime::from((world.now)()),
+        SystemTime::UNIX_EPOCH + (world.now)().as_duration().unsigned_abs(),
     )?)
 }
 

@@ -526,7 +526,7 @@ fn missing_key_file_affects_only_its_host() {
     let broken = format!(
         "{}keyPath: /nowhere{}",
         &config[..at],
-        &config[at..].replacen("keyPath: ", "/", 1)
+        config[at..].replacen("keyPath: ", "/", 1)
     );
     std::fs::write(up.path("broken.yaml"), broken).unwrap();
     let hosts = config.matches("keyPath: ").count();

@@ -260,10 +260,10 @@ impl<'t> Builder<'t> {
             match self.parser.next() {
                 None => return Ok(None),
                 Some(Err(error)) => return Err(scan_failure(&error)),
-                Some(Ok((Event::Comment(text, ..), place))) => {
+                Some(Ok((Event::Comment { value: text, .. }, place))) => {
                     self.problems.extend(todo(&text, span(place)));
                 }
-                Some(Ok((Event::StreamStart, _))) => {}
+                Some(Ok((Event::StreamStart { .. }, _))) => {}
                 Some(Ok((event, place))) => return Ok(Some((event, span(place)))),
             }
         }
@@ -278,7 +278,7 @@ impl<'t> Builder<'t> {
     fn document(&mut self) -> Result<Node, Failure> {
         let mut root = None;
         while let Some((event, _)) = self.next()? {
-            if let Event::DocumentStart(..) = event {
+            if let Event::DocumentStart { .. } = event {
                 let first = self.expect()?;
                 root = Some(self.node(first, 1)?);
             }
@@ -322,7 +322,13 @@ impl<'t> Builder<'t> {
         self.count(1, place)?;
         let before = self.nodes;
         let (node, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 let scalar = self.scalar(&text, style, tag.as_deref(), place);
                 let node = Node {
                     span: place,
@@ -331,15 +337,23 @@ impl<'t> Builder<'t> {
                 };
                 (node, anchor)
             }
-            Event::SequenceStart(_, anchor, tag) => {
+            Event::SequenceStart {
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 self.check_tag(tag.as_deref(), "seq", place);
                 (self.list(place, depth)?, anchor)
             }
-            Event::MappingStart(_, anchor, tag) => {
+            Event::MappingStart {
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
                 self.check_tag(tag.as_deref(), "map", place);
                 (self.map(place, depth)?, anchor)
             }
-            Event::Alias(id) => return self.alias(id, place, depth),
+            Event::Alias { anchor_id: id, .. } => return self.alias(id, place, depth),
             _ => {
                 let message = "not valid YAML: a value is missing";
                 return Err(fail(Code::Syntax, place, message));
@@ -382,7 +396,7 @@ impl<'t> Builder<'t> {
         let mut items = Vec::new();
         loop {
             let next = self.expect()?;
-            if let Event::SequenceEnd = next.0 {
+            if let Event::SequenceEnd { .. } = next.0 {
                 let end = items.last().map_or(start.end, |item: &Node| item.span.end);
                 let span = Span {
                     start: start.start,
@@ -405,11 +419,17 @@ impl<'t> Builder<'t> {
         let mut end = start.end;
         loop {
             let next = self.expect()?;
-            if let Event::MappingEnd = next.0 {
+            if let Event::MappingEnd { .. } = next.0 {
                 end = end.max(next.1.end.min(end + 1));
                 break;
             }
-            let is_plain = matches!(next.0, Event::Scalar(_, ScalarStyle::Plain, _, _));
+            let is_plain = matches!(
+                next.0,
+                Event::Scalar {
+                    style: ScalarStyle::Plain { .. },
+                    ..
+                }
+            );
             let key = self.node(next, depth + 1)?;
             let value = self.expect()?;
             let value = self.node(value, depth + 1)?;
@@ -505,13 +525,13 @@ impl<'t> Builder<'t> {
     }
 
     fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, place: Span) -> Scalar {
-        let is_empty = style == ScalarStyle::Plain && place.start == place.end;
+        let is_empty = matches!(style, ScalarStyle::Plain { .. }) && place.start == place.end;
         let tag = tag.map(ToString::to_string).unwrap_or_default();
         let short = tag.rsplit([':', '!']).next().unwrap_or_default();
         let style = match (style, short) {
             (_, "int" | "bool" | "float" | "null") => Style::Tagged,
             (_, "str") => Style::Quoted,
-            (ScalarStyle::Plain, _) if tag != "!" => Style::Plain,
+            (ScalarStyle::Plain { .. }, _) if tag != "!" => Style::Plain,
             _ => Style::Quoted,
         };
         let known = ["", "int", "bool", "float", "null", "str", "timestamp"];

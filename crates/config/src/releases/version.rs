@@ -118,7 +118,7 @@ fn parts(text: &str) -> Option<(Vec<u64>, Option<&str>)> {
     if rest.len() > end && !is_dotted(suffix) {
         return None;
     }
-    Some((segments?, Some(suffix).filter(|_| rest.len() > end)))
+    Some((segments?, (rest.len() > end).then_some(suffix)))
 }
 
 /// Returns whether `text` consists of valid, dot-separated identifiers.

@@ -151,7 +151,7 @@ fn check_majorities(step: &AnyStep, start: &Hosts, witnesses: &Hosts) -> Verdict
         }
         if stops_engine && at_start.is_lost() {
             // The host of an upgrade of MKE only runs the installer.
-            let target = Some(step.host).filter(|_| !step.has(Effect::UpgradesMke));
+            let target = (!step.has(Effect::UpgradesMke)).then_some(step.host);
             now.expect_recovery(witnesses, target);
         }
         for host in disturbed(step) {

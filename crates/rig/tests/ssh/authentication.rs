@@ -430,12 +430,11 @@ async fn auth_server(wants: &[MethodKind]) -> (u16, Arc<AtomicUsize>) {
     let path = directory.path().join("host");
     keygen(&path, "ed25519", &[]);
     let key = russh::keys::load_secret_key(&path, None).unwrap();
-    let config = Arc::new(server::Config {
-        keys: vec![key],
-        methods: MethodSet::from(&[wants[0]][..]),
-        auth_rejection_time: Duration::ZERO,
-        ..server::Config::default()
-    });
+    let mut config = server::Config::default();
+    config.keys = vec![key];
+    config.methods = MethodSet::from(&[wants[0]][..]);
+    config.auth_rejection_time = Duration::ZERO;
+    let config = Arc::new(config);
     let seen = Arc::new(AtomicUsize::new(0));
     let (wants, counted) = (wants.to_vec(), Arc::clone(&seen));
     tokio::spawn(async move {

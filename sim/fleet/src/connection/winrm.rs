@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::FutureExt as _;
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::io::{DuplexStream, duplex};
 use winrm_host::{
     AccessLevel, Account, CommandRequest, Machine, Running, Service, ServiceEvent, Settings,

@@ -3,7 +3,7 @@
 use fake_mke::certificate;
 pub(crate) use fake_mke::certificate::AUTHORITY;
 use fake_mke::engine::{EngineError, Identity};
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 use rcgen::{KeyPair, PKCS_ED25519};
 use rustls::pki_types::PrivatePkcs8KeyDer;
 

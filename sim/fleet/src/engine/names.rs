@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 use sha2::{Digest, Sha256};
 
 /// Returns `bytes` random bytes as hexadecimal digits.
@@ -30,7 +30,7 @@ pub(crate) fn engine_id(rng: &mut impl Rng) -> String {
     const DIGITS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
     let group = |rng: &mut _| -> String {
         (0..4)
-            .map(|_| char::from(DIGITS[Rng::random_range(rng, 0..32)]))
+            .map(|_| char::from(DIGITS[rand::RngExt::random_range(rng, 0..32)]))
             .collect()
     };
     let groups: Vec<String> = (0..12).map(|_| group(&mut *rng)).collect();

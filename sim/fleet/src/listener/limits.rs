@@ -29,7 +29,7 @@ impl Drop for FleetPermit {
 pub(super) fn is_counted(count: &AtomicUsize, most: usize) -> bool {
     let more = |now: usize| (now < most).then_some(now + 1);
     let order = Ordering::Relaxed;
-    count.fetch_update(order, order, more).is_ok()
+    count.try_update(order, order, more).is_ok()
 }
 
 /// A permit for one connection under both the per-host and the fleet-wide limit.

@@ -43,22 +43,21 @@ impl LoadedConfig {
             server.note(wrong.as_str());
         }
         let config = |keys: Vec<PrivateKey>, certificates| {
-            Arc::new(Config {
-                server_id: SshId::Standard(Cow::Owned(name.clone())),
-                methods: methods(&settings),
-                auth_rejection_time: Duration::ZERO,
-                keys,
-                certificates,
-                window_size: WINDOW,
-                channel_buffer_size: PIECES,
-                preferred: preferred(&settings, server),
-                max_auth_attempts: attempts(&settings),
-                inactivity_timeout: None,
-                keepalive_interval: alive(&settings),
-                keepalive_max: usize::try_from(settings.number("clientalivecountmax", None, 3))
-                    .unwrap_or(3),
-                ..Config::default()
-            })
+            let mut config = Config::default();
+            config.server_id = SshId::Standard(Cow::Owned(name.clone()));
+            config.methods = methods(&settings);
+            config.auth_rejection_time = Duration::ZERO;
+            config.keys = keys;
+            config.certificates = certificates;
+            config.window_size = WINDOW;
+            config.channel_buffer_size = PIECES;
+            config.preferred = preferred(&settings, server);
+            config.max_auth_attempts = attempts(&settings);
+            config.inactivity_timeout = None;
+            config.keepalive_interval = alive(&settings);
+            config.keepalive_max =
+                usize::try_from(settings.number("clientalivecountmax", None, 3)).unwrap_or(3);
+            Arc::new(config)
         };
         let seed = server.shared.fleet.seed();
         let other = keys::key_of(seed, KeyKind::Ed25519, &["other", &server.name]);

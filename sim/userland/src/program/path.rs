@@ -1,6 +1,6 @@
 //! Path utilities: `basename`, `dirname`, `readlink`, `realpath`, `mktemp`, `pwd`.
 
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::options::{self, Value};
 use super::{Invocation, Program};

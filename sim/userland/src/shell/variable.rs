@@ -27,7 +27,7 @@ impl Shell {
         match name {
             "LINENO" => Some(self.line.to_string()),
             "RANDOM" if self.dialect == super::Dialect::Bash => {
-                use rand::Rng as _;
+                use rand::RngExt as _;
                 let number = self
                     .fleet
                     .world(|world| world.rng.random_range(0..32768_u32));

@@ -99,8 +99,8 @@ fn pull(call: &mut Call) -> BoxFuture<'_, Outcome> {
 
 fn tag(call: &mut Call) -> BoxFuture<'_, Outcome> {
     Box::pin(async move {
-        for pair in call.arguments.chunks_exact(2) {
-            let (status, said) = call.docker(&["tag", &pair[0], &pair[1]], "").await;
+        for [source, target] in call.arguments.as_chunks::<2>().0 {
+            let (status, said) = call.docker(&["tag", source, target], "").await;
             if status != 0 {
                 call.complain(said.join("\n")).await;
                 return Ok(1);

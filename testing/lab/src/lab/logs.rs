@@ -28,7 +28,9 @@ const QUESTIONS: &[(&str, &str)] = &[
 
 /// Collects the logs of a lab into a new directory and returns it.
 pub(crate) async fn collect(lab: &Lab, title: &str) -> Result<PathBuf> {
-    let now = jiff::Zoned::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let now = jiff::ZonedDateTime::now()
+        .strftime("%Y%m%d-%H%M%S")
+        .to_string();
     let dir = lab.paths.logs().join(format!("{now}-{title}"));
     std::fs::create_dir_all(&dir).with_context(|| format!("cannot create `{}`", dir.display()))?;
     let hosts = join_all(lab.hosts.iter().map(|host| of_host(host, &dir))).await;

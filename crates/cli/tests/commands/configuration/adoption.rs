@@ -3,7 +3,7 @@
 use fleet::selinux::SeLinux;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::site::{Site, assert_has, settle};

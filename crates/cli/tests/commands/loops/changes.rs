@@ -18,7 +18,7 @@ use fleet::scenario::InjectionPoint;
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
 use crate::fleet_with_seed;

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use regex::Regex;
 
 use self::history::History;
@@ -113,7 +113,7 @@ impl Trial {
         };
         let mut some = |counts: &[usize]| {
             let count = *counts.choose(rng).unwrap();
-            Vec::from_iter(workers.choose_multiple(rng, count).copied())
+            Vec::from_iter(workers.sample(rng, count).copied())
         };
         let worker = some(&[1])[0];
         let stack = Stack {

@@ -10,7 +10,7 @@ use fleet::HostId;
 use fleet::access::AccessFault;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
 use self::operator::{BASTION, MANAGERS, Operator, REPLICA, WORKER};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use fleet::Fleet;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use serde_json::{Value, json};

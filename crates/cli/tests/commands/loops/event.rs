@@ -11,7 +11,7 @@ use fleet::world::World;
 use fleet::{Fleet, HostId};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::harness::trace::Signals;

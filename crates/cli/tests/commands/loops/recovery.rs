@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use fleet::HostId;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use crate::harness::trace::{Signals, Trace, block_on_simulated};

@@ -4,7 +4,7 @@
 use fleet::profile::release;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::site::kind::Kind;
 use crate::site::{CHANNELS, Site, assert_has};

@@ -3,7 +3,7 @@
 
 use rand::distr::{Alphanumeric, SampleString as _};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::site::{Site, assert_has};
 use crate::*;

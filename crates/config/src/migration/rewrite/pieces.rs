@@ -104,11 +104,11 @@ pub(super) fn pieces(text: &str) -> Option<Piece> {
     };
     loop {
         match reader.next()? {
-            (Event::DocumentStart(..), _) => {
+            (Event::DocumentStart { .. }, _) => {
                 let first = reader.next()?;
                 return reader.piece(first);
             }
-            (Event::StreamEnd | Event::DocumentEnd, _) => return None,
+            (Event::StreamEnd { .. } | Event::DocumentEnd { .. }, _) => return None,
             _ => {}
         }
     }
@@ -171,7 +171,7 @@ impl<'t> Reader<'t> {
     fn next(&mut self) -> Option<(Event<'t>, Span)> {
         loop {
             match self.parser.next()?.ok()? {
-                (Event::Comment(..), _) => {}
+                (Event::Comment { .. }, _) => {}
                 (event, span) => {
                     let start = span.start.byte_offset()?;
                     let end = span.end.byte_offset()?.max(start);
@@ -183,8 +183,15 @@ impl<'t> Reader<'t> {
 
     fn piece(&mut self, (event, span): (Event<'t>, Span)) -> Option<Piece> {
         let piece = match event {
-            Event::Scalar(_, style, anchor, _) => {
-                let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+            Event::Scalar {
+                style,
+                anchor_id: anchor,
+                ..
+            } => {
+                let is_block = matches!(
+                    style,
+                    ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }
+                );
                 Piece {
                     begin: span.start,
                     span: if is_block { self.trimmed(span) } else { span },
@@ -193,18 +200,26 @@ impl<'t> Reader<'t> {
                     anchor,
                 }
             }
-            Event::Alias(id) => Piece {
+            Event::Alias { anchor_id: id, .. } => Piece {
                 span,
                 begin: span.start,
                 shape: Shape::Alias(id),
                 is_flow: false,
                 anchor: 0,
             },
-            Event::SequenceStart(style, anchor, _) => Piece {
+            Event::SequenceStart {
+                style,
+                anchor_id: anchor,
+                ..
+            } => Piece {
                 anchor,
                 ..self.list(style, span)?
             },
-            Event::MappingStart(style, anchor, _) => Piece {
+            Event::MappingStart {
+                style,
+                anchor_id: anchor,
+                ..
+            } => Piece {
                 anchor,
                 ..self.map(style, span)?
             },
@@ -241,7 +256,7 @@ impl<'t> Reader<'t> {
         let mut items: Vec<Piece> = Vec::new();
         loop {
             let next = self.next()?;
-            if let Event::SequenceEnd = next.0 {
+            if let Event::SequenceEnd { .. } = next.0 {
                 let inner = items.last().map_or(span.end, |item| item.span.end);
                 let end = if is_flow { next.1.end } else { inner };
                 return Some(Piece {
@@ -268,7 +283,7 @@ impl<'t> Reader<'t> {
         let mut pairs: Vec<Pair> = Vec::new();
         loop {
             let next = self.next()?;
-            if let Event::MappingEnd = next.0 {
+            if let Event::MappingEnd { .. } = next.0 {
                 let inner = pairs.last().map_or(span.end, Pair::end);
                 let end = if is_flow { next.1.end } else { inner };
                 return Some(Piece {
@@ -283,7 +298,7 @@ impl<'t> Reader<'t> {
                 });
             }
             let name = match &next.0 {
-                Event::Scalar(text, ..) => text.to_string(),
+                Event::Scalar { value: text, .. } => text.to_string(),
                 _ => return None,
             };
             let key = self.piece(next)?.span;

@@ -92,7 +92,7 @@ impl Login<'_> {
                 self.notices.show(self.target, &message);
             }
             if messages.changed().await.is_err() {
-                return pending().await;
+                pending::<()>().await;
             }
         }
     }

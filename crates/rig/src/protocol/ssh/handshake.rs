@@ -133,13 +133,12 @@ pub(super) async fn greet(
     let stream = InspectReader::new(stream, move |bytes: &[u8]| listening.add(bytes));
     let (wire, cut) = Wire::new(stream, options.write_timeout);
     let shared = Arc::new(Shared::default());
-    let config = client::Config {
-        preferred: options.algorithms.preferred(check.kinds()),
-        keepalive_interval: options.keep_alive,
-        keepalive_max: options.missed as usize,
-        channel_buffer_size: CHANNEL_MESSAGES,
-        ..client::Config::default()
-    };
+    let mut config = client::Config::default();
+    config.preferred = options.algorithms.preferred(check.kinds());
+    config.keepalive_interval = options.keep_alive;
+    config.keepalive_max = options.missed as usize;
+    config.channel_buffer_size = CHANNEL_MESSAGES;
+
     let accepted = Arc::new(OnceLock::new());
     let client = Client {
         check,

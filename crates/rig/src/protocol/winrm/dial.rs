@@ -49,7 +49,7 @@ impl Network {
             .http(value("http_proxy", "HTTP_PROXY"))
             .https(value("https_proxy", "HTTPS_PROXY"))
             .no(value("no_proxy", "NO_PROXY"))
-            .build();
+            .build_lossy();
         Self { ssh, proxies }
     }
 

@@ -127,7 +127,7 @@ fn downgrades_and_skipped_minor_versions_are_rejected() {
 #[test]
 fn mke_3_9_requires_a_minimum_engine_version() {
     let mut engine = installed();
-    let service = engine.view.services.iter_mut().next().unwrap();
+    let service = engine.view.services.first_mut().unwrap();
     service.image = "mirantis/ucp-agent:3.8.12".to_owned();
     engine.image = "mirantis/ucp:3.9.2".to_owned();
     engine.view.engine_version = "25.0.11".to_owned();

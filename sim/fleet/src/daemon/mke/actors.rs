@@ -7,7 +7,7 @@ use fake_mke::command::{Seed, Usage, asks_for_help};
 use fake_mke::msr::PROGRAM;
 use fake_mke::quirk::{Quirk, WITH_KUBELET};
 use fake_mke::{Command, Environment, Machine};
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::times;
 use crate::daemon::container;

@@ -11,7 +11,7 @@ use fake_mke::command::Operation;
 use fake_mke::engine::Action;
 use fake_mke::msr::task::Task;
 use fake_mke::state::{ETCD, KUBELET, POD, STATE};
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 
 use super::view;
 use crate::daemon::pull;

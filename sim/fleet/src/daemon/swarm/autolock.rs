@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use fake_mke::engine::EngineError;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::raft;
 use crate::daemon::disk::disk;

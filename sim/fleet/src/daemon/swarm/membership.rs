@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::{at, autolock, raft, soon, tasks};
 use crate::daemon::disk::{cannot, disk};

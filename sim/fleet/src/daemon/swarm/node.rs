@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use super::{raft, raft_log};
 use crate::daemon::swarm;

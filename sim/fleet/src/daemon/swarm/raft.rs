@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use crate::daemon::host_info::{is_connected, is_up};
 use crate::daemon::mke::members;

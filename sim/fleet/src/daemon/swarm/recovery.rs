@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use fake_mke::engine::EngineError;
 use fake_mke::state::STATE;
-use rand::Rng;
+use rand::{Rng, RngExt as _};
 
 use super::{at, raft, soon, tasks};
 use crate::daemon::disk::{cannot, disk};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fake_mke::engine::EngineError;
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use crate::daemon::{container, lifecycle, process, pull, shutdown, swarm};
 use crate::engine::container::{Mount, MountKind, Restart, Spec};

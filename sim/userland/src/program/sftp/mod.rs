@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use russh_sftp::extensions::{FsyncExtension, HardlinkExtension, Statvfs, StatvfsExtension};
 use russh_sftp::protocol::{
-    Attrs, Data, ExtendedReply, File, FileAttributes, Handle, Name, OpenFlags, Packet, Status,
-    StatusCode, Version,
+    Attrs, Data, ExtendedReply, File, FileAttributes, Handle, Name, OpenFlags, Packet, SftpHandle,
+    Status, StatusCode, Version,
 };
 use russh_sftp::server::{self, Handler};
 use tokio::sync::oneshot;
@@ -82,7 +82,7 @@ struct Server {
     who: Credentials,
     umask: u32,
     directory: String,
-    handles: HashMap<String, Open>,
+    handles: HashMap<SftpHandle, Open>,
     next: u64,
     /// Dropped when the protocol task ends, which makes the process exit.
     _ended: oneshot::Sender<()>,
@@ -154,14 +154,14 @@ impl Server {
         Ok(attributes_of(&stat))
     }
 
-    fn keep(&mut self, open: Open) -> String {
+    fn keep(&mut self, open: Open) -> SftpHandle {
         self.next += 1;
-        let name = self.next.to_string();
+        let name = SftpHandle::from(self.next.to_string());
         self.handles.insert(name.clone(), open);
         name
     }
 
-    fn file(&mut self, handle: &str) -> Answer<&mut OpenFile> {
+    fn file(&mut self, handle: &SftpHandle) -> Answer<&mut OpenFile> {
         match self.handles.get_mut(handle) {
             Some(Open::File(file)) => Ok(file),
             _ => Err(StatusCode::Failure),
@@ -330,7 +330,7 @@ impl Handler for Server {
         Ok(Handle { id, handle })
     }
 
-    async fn close(&mut self, id: u32, handle: String) -> Answer<Status> {
+    async fn close(&mut self, id: u32, handle: SftpHandle) -> Answer<Status> {
         match self.handles.remove(&handle) {
             Some(Open::File(mut file)) => {
                 file.settle(&self.fleet, self.host).map_err(status_of)?;
@@ -341,7 +341,13 @@ impl Handler for Server {
         }
     }
 
-    async fn read(&mut self, id: u32, handle: String, offset: u64, length: u32) -> Answer<Data> {
+    async fn read(
+        &mut self,
+        id: u32,
+        handle: SftpHandle,
+        offset: u64,
+        length: u32,
+    ) -> Answer<Data> {
         self.settle()?;
         let (fleet, host) = (self.fleet.clone(), self.host);
         let file = self.file(&handle)?;
@@ -358,7 +364,7 @@ impl Handler for Server {
     async fn write(
         &mut self,
         id: u32,
-        handle: String,
+        handle: SftpHandle,
         offset: u64,
         data: Vec<u8>,
     ) -> Answer<Status> {
@@ -380,7 +386,7 @@ impl Handler for Server {
         Ok(Attrs { id, attrs })
     }
 
-    async fn fstat(&mut self, id: u32, handle: String) -> Answer<Attrs> {
+    async fn fstat(&mut self, id: u32, handle: SftpHandle) -> Answer<Attrs> {
         self.settle()?;
         let path = match self.handles.get(&handle) {
             Some(Open::File(file)) => file.path.clone(),
@@ -404,7 +410,7 @@ impl Handler for Server {
     async fn fsetstat(
         &mut self,
         id: u32,
-        handle: String,
+        handle: SftpHandle,
         attributes: FileAttributes,
     ) -> Answer<Status> {
         let path = match self.handles.get(&handle) {
@@ -426,7 +432,7 @@ impl Handler for Server {
         Ok(Handle { id, handle })
     }
 
-    async fn readdir(&mut self, id: u32, handle: String) -> Answer<Name> {
+    async fn readdir(&mut self, id: u32, handle: SftpHandle) -> Answer<Name> {
         self.settle()?;
         let Some(Open::Directory(directory)) = self.handles.get_mut(&handle) else {
             return Err(StatusCode::Failure);

@@ -107,7 +107,7 @@ pub(super) async fn install_ansible(lab: &Lab) -> Result<PathBuf> {
         .arg(&part)
         .run()
         .await;
-    created.context("the benchmark needs Python 3.11 or newer, and the package python3-venv")?;
+    created.context("the benchmark needs Python 3.15 or newer, and the package python3-venv")?;
     // Compiling all collections takes minutes. Python compiles the files that it loads.
     Cmd::new(part.join("bin/python3"))
         .args(["-m", "pip", "install", "--quiet", "--no-compile"])
