@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{RootCertStore, SupportedProtocolVersion};
-use sha2::{Digest as _, Sha256};
+use sha2::{Digest as _, Sha384};
 use tokio_rustls::TlsAcceptor;
 
 /// A certificate with its key and its CA certificate.
@@ -56,7 +56,7 @@ impl Certificate {
     }
 
     pub(crate) fn hash(&self) -> Vec<u8> {
-        Sha256::digest(self.own.der()).to_vec()
+        Sha384::digest(self.own.der()).to_vec()
     }
 
     /// Returns a TLS acceptor that serves this certificate.

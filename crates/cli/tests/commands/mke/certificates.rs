@@ -242,8 +242,8 @@ async fn a_client_certificate_is_refused() {
 
 #[tokio::test(start_paused = true)]
 async fn an_unsupported_signature_algorithm_is_named() {
-    /// The object id of ECDSA with SHA-256. With 1 at the end, it means SHA-224.
-    const ALGORITHM: [u8; 8] = [0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2];
+    /// The object id of ECDSA with SHA-384. With 1 at the end, it means SHA-224.
+    const ALGORITHM: [u8; 8] = [0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 3];
     let root = root();
     let mut leaf = issue(server(VALID), Some(&root));
     let decoded = CertificateDer::from_pem_slice(leaf.certificate.as_bytes());
