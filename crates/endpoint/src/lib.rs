@@ -119,8 +119,8 @@ pub struct WinRmEndpoint {
     /// Login user: `user`, `DOMAIN\user` or `user@domain`.
     pub user: String,
     pub password: Option<SecretString>,
-    /// Use NTLM, which never sends the password, instead of basic authentication.
-    pub use_ntlm: bool,
+    /// Use NTLM, which never sends the password, instead of basic authentication. `None` prefers NTLM.
+    pub use_ntlm: Option<bool>,
     /// Connect with HTTPS instead of HTTP.
     pub use_https: bool,
     /// TLS settings; ignored without `use_https`.

@@ -210,6 +210,8 @@ pub struct ConnectionDetails {
     pub through: Vec<String>,
     /// The accepted credential, such as a password or a key with its source.
     pub credential: Option<String>,
+    /// The SHA-256 fingerprint of that key, unless a certificate vouched for it.
+    pub login_key: Option<String>,
     /// Type and fingerprint of the host key.
     pub host_key: Option<String>,
     /// File and line of the matching known_hosts entry.

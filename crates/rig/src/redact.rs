@@ -1,8 +1,9 @@
-//! Removes known secrets from text. This is a second line of defence; the first is storing secrets
+//! Removes known secrets, and those in URLs, from text. This is a second line of defence; the first is storing secrets
 //! in types that cannot be printed.
 
 mod index;
 mod spelling;
+mod urls;
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -85,21 +86,14 @@ impl Redactor {
         }
     }
 
-    /// Replaces all known secrets in `text`.
+    /// Replaces all known secrets in `text`, and the logins and tokens of URLs.
     pub fn apply<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let mut found = self.find(text);
-        if found.is_empty() {
-            return Cow::Borrowed(text);
+        let known = replace(Cow::Borrowed(text), self.find(text));
+        if self.is_off {
+            return known;
         }
-        found.sort_unstable();
-        let (mut without, mut last) = (String::new(), 0);
-        for (start, end) in found {
-            if start >= last {
-                without.extend([&text[last..start], REDACTED]);
-            }
-            last = last.max(end);
-        }
-        Cow::Owned(without + &text[last..])
+        let in_urls = urls::find(&known);
+        replace(known, in_urls)
     }
 
     fn find(&self, text: &str) -> Vec<(usize, usize)> {
@@ -113,6 +107,22 @@ impl Redactor {
         secrets.index.extend(added);
         secrets.index.find(text)
     }
+}
+
+/// Replaces ranges of `text`, which may overlap.
+fn replace(text: Cow<'_, str>, mut found: Vec<(usize, usize)>) -> Cow<'_, str> {
+    if found.is_empty() {
+        return text;
+    }
+    found.sort_unstable();
+    let (mut without, mut last) = (String::new(), 0);
+    for (start, end) in found {
+        if start >= last {
+            without.extend([&text[last..start], REDACTED]);
+        }
+        last = last.max(end);
+    }
+    Cow::Owned(without + &text[last..])
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ impl Wires {
             .unwrap_or_else(PoisonError::into_inner);
         let listening = all.entry(host).or_insert_with(|| {
             let mut remote = Remote::new(&self.fleet, host);
-            remote.is_lax = !to.use_ntlm;
+            remote.is_lax = to.use_ntlm == Some(false);
             Arc::new(WinrmServer::new(remote))
         });
         Arc::clone(listening)

@@ -265,7 +265,7 @@ fn decode_win_rm(block: &Value<'_>) -> Option<WinRmEndpoint> {
     });
     let use_https = fields.switch("useHTTPS");
     let insecure = fields.switch("insecure");
-    let use_ntlm = fields.switch("useNTLM");
+    let use_ntlm = fields.take("useNTLM").and_then(|value| value.boolean());
     let mut file = |key| {
         fields.take(key).and_then(|value| {
             let path = value.file()?.0;

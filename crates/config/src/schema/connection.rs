@@ -145,7 +145,11 @@ pub(crate) static WIN_RM: Block = Block {
         key("password", Kind::Secret, "password of the user").example("\"${WINRM_PASSWORD}\""),
         switch("useHTTPS", "use TLS"),
         switch("insecure", "do not check the certificate"),
-        switch("useNTLM", "log in with NTLM, not with basic authentication"),
+        switch(
+            "useNTLM",
+            "log in with NTLM, or with basic authentication if `false`",
+        )
+        .otherwise("NTLM; with `useHTTPS`, basic if the host offers no NTLM"),
         key("caCertPath", Kind::File, "CA certificate for HTTPS").example("./winrm-ca.pem"),
         key(
             "certPath",

@@ -187,7 +187,7 @@ impl Check<'_> {
                 let message = format!("`{key}` is set without `{other}`");
                 let problem = self.error(Code::ClientCertificate, &path, message);
                 problem.hint("set both `certPath` and `keyPath`, or neither")
-            } else if win_rm.password.is_some() || win_rm.use_ntlm {
+            } else if win_rm.password.is_some() || win_rm.use_ntlm == Some(true) {
                 let message =
                     "`password` and `useNTLM` are ignored: the login uses the client certificate";
                 ignored(message, "remove them, or remove `certPath` and `keyPath`")

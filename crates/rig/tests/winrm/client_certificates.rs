@@ -74,7 +74,7 @@ impl Listener {
         WinRmEndpoint {
             port: self.port,
             password: None,
-            use_ntlm: false,
+            use_ntlm: Some(false),
             use_https: true,
             tls: WinRmTls {
                 ca_path: Some(path("ca.pem")),
@@ -162,7 +162,7 @@ async fn the_certificate_overrides_password_and_ntlm_even_in_insecure_mode() {
     let client = client();
     let listener = Listener::start(&TLS13, client.verifier(), PASSWORD).await;
     let mut endpoint = listener.endpoint(client.pem());
-    (endpoint.password, endpoint.use_ntlm) = (Some("wrong".into()), true);
+    (endpoint.password, endpoint.use_ntlm) = (Some("wrong".into()), Some(true));
     (endpoint.tls.ca_path, endpoint.tls.insecure) = (None, true);
 
     let connected = connector().connect(&Endpoint::WinRm(endpoint)).await;

@@ -30,7 +30,7 @@ async fn trusts_a_private_ca_with_basic_and_ntlm_authentication() {
     ] {
         let (_directory, path) = certificate.authority();
         let peer = start(certificate).await;
-        for use_ntlm in [true, false] {
+        for use_ntlm in [None, Some(true), Some(false)] {
             let tls = WinRmTls {
                 ca_path: Some(path.clone()),
                 ..WinRmTls::default()

@@ -32,7 +32,7 @@ async fn basic_authentication_fails_unless_the_host_allows_it() {
     };
     let basic = |peer: &Peer| {
         let mut endpoint = peer.endpoint();
-        endpoint.use_ntlm = false;
+        endpoint.use_ntlm = Some(false);
         endpoint
     };
     let peer = Peer::with(open).await;
@@ -43,11 +43,23 @@ async fn basic_authentication_fails_unless_the_host_allows_it() {
     let unencrypted = failure(&connector(), basic(&peer)).await;
     let peer = Peer::start().await;
     let no_basic = failure(&connector(), basic(&peer)).await;
+    assert_eq!(peer.count("login refused"), 0);
 
     assert_eq!(unencrypted.class(), "encryption", "{unencrypted}");
     assert_eq!(no_basic.class(), "login-kind", "{no_basic}");
     let hint = no_basic.hint().unwrap_or_default();
     assert!(hint.contains("useNTLM: true"), "{hint}");
+}
+
+#[tokio::test]
+async fn the_default_is_ntlm() {
+    let peer = Peer::start().await;
+    let mut endpoint = peer.endpoint();
+    endpoint.use_ntlm = None;
+
+    let connected = connector().connect(&Endpoint::WinRm(endpoint)).await;
+
+    assert!(connected.is_ok());
 }
 
 #[tokio::test]

@@ -125,7 +125,7 @@ impl Peer {
             port: self.port,
             user: USER.to_owned(),
             password: Some(SecretString::from(PASSWORD)),
-            use_ntlm: true,
+            use_ntlm: Some(true),
             use_https: self.is_https,
             tls: WinRmTls::default(),
             bastion: None,

@@ -35,7 +35,7 @@ async fn connect(setup: &Setup) -> Arc<dyn Connection> {
         port: address.port(),
         user: setup.fleet.host(HostId(0), |host| host.login.clone()),
         password: Some(PASSWORD.into()),
-        use_ntlm: true,
+        use_ntlm: Some(true),
         use_https: false,
         tls: WinRmTls::default(),
         bastion: None,

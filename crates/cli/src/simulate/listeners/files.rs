@@ -326,7 +326,7 @@ fn win_rm_outside(win_rm: &WinRmEndpoint, fleet: &Fleet, listeners: &Listeners) 
     let address = listener.and_then(|listener| listener.win_rm);
     let mut outside = WinRmEndpoint {
         use_https: false,
-        use_ntlm: true,
+        use_ntlm: Some(true),
         tls: WinRmTls::default(),
         bastion: None,
         ..win_rm.clone()

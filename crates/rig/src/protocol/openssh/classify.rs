@@ -68,7 +68,14 @@ pub(super) fn details(log: &str, settings: &Settings) -> ConnectionDetails {
         method.split_once('"').map(|(method, _)| method.to_owned())
     });
     let key = after(log, "Server accepts key: ").map(str::to_owned);
+    // The line has the origin, the type and the fingerprint of the key.
+    let login_key = key.as_deref().and_then(|key| {
+        let (start, rest) = key.split_once(" SHA256:")?;
+        let is_plain = method.as_deref() == Some("publickey") && !start.ends_with("-CERT");
+        is_plain.then(|| format!("SHA256:{}", rest.split(' ').next().unwrap_or(rest)))
+    });
     ConnectionDetails {
+        login_key,
         server: after(log, "remote software version ").map(str::to_owned),
         target: Some(settings.target()),
         peer: None,

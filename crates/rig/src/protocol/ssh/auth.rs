@@ -168,7 +168,7 @@ struct Attempt<'a> {
     given: u32,
     tried: Vec<String>,
     /// The most recently accepted credential.
-    accepted: Option<String>,
+    accepted: Accepted,
     /// The methods that the server still allows, or `None` until it reports them.
     remaining: Option<MethodSet>,
     rsa: Option<Option<HashAlg>>,
@@ -176,12 +176,20 @@ struct Attempt<'a> {
     remedy: Option<&'static str>,
 }
 
+/// What the server has accepted.
+#[derive(Default)]
+pub(super) struct Accepted {
+    pub(super) description: String,
+    /// The fingerprint of a key without a certificate.
+    pub(super) key: Option<String>,
+}
+
 /// Logs in and describes the accepted credential. On failure, the error lists all attempts.
 pub(super) async fn log_in(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
     agent: Option<agent::Client>,
-) -> Result<String, ConnectError> {
+) -> Result<Accepted, ConnectError> {
     tokio::select! {
         result = try_methods(login, handle, agent) => result,
         () = login.queue.idle_for(login.limit) => Err(login.timed_out()),
@@ -193,7 +201,7 @@ async fn try_methods(
     login: &Login<'_>,
     handle: &mut Handle<Client>,
     agent: Option<agent::Client>,
-) -> Result<String, ConnectError> {
+) -> Result<Accepted, ConnectError> {
     let mut attempt = Attempt {
         login,
         handle,
@@ -202,18 +210,21 @@ async fn try_methods(
         has_refused_key: false,
         given: 0,
         tried: Vec::new(),
-        accepted: None,
+        accepted: Accepted::default(),
         remaining: None,
         rsa: None,
         remedy: None,
     };
     if attempt.is_accepted_without_key().await {
-        return Ok("nothing: the host asks for no key".to_owned());
+        return Ok(Accepted {
+            description: "nothing: the host asks for no key".to_owned(),
+            key: None,
+        });
     }
     // Another round only starts after a partial success.
     for _ in 0..MAX_ROUNDS {
         match attempt.round().await {
-            Next::Done => return Ok(attempt.accepted.unwrap_or_default()),
+            Next::Done => return Ok(attempt.accepted),
             Next::Again => {}
             Next::Continue | Next::OtherMethod => break,
         }
@@ -263,7 +274,7 @@ impl Attempt<'_> {
         self.login.shared.pending_message.send_replace(None);
         match answer {
             Answer::Accepted => {
-                self.accepted = Some(what);
+                self.accepted.description = what;
                 Next::Done
             }
             Answer::Skipped(why) => {
@@ -308,6 +319,9 @@ impl Attempt<'_> {
                 self.remedy = Some(RENEW);
             }
             let next = self.record_result(MethodKind::PublicKey, what, answer);
+            if matches!(next, Next::Done | Next::Again) && credential.certificate.is_none() {
+                self.accepted.key = Some(credential.fingerprint());
+            }
             if !matches!(next, Next::Continue) || self.handle.is_closed() {
                 return next;
             }

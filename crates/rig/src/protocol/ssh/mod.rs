@@ -18,6 +18,7 @@
 mod agent;
 mod algorithms;
 mod auth;
+mod authorized_keys;
 mod bastion;
 mod channel;
 mod config;
@@ -53,6 +54,7 @@ use std::time::{Duration, SystemTime};
 use async_trait::async_trait;
 use russh::keys::PublicKey;
 
+pub use self::authorized_keys::lists_key;
 pub use self::config::ConfigWarning;
 pub use self::configured_login::ConfiguredLogin;
 pub use self::keys::{AskPassphrase, NoPassphrase};
@@ -655,7 +657,8 @@ impl Inner {
             peer: address,
             user: Some(config.user.clone()),
             through: Vec::new(),
-            credential: Some(opened_by),
+            credential: Some(opened_by.description),
+            login_key: opened_by.key,
             known_by: host_key.as_ref().map(|accepted| accepted.by.clone()),
             host_key: host_key.map(|accepted| accepted.key),
         };

@@ -78,9 +78,13 @@ impl Credential {
         certificate.is_some_and(|certificate| certificate.valid_before() <= now)
     }
 
+    pub(super) fn fingerprint(&self) -> String {
+        self.key().fingerprint(HashAlg::Sha256).to_string()
+    }
+
     /// Describes the credential without revealing secrets.
     pub(super) fn describe(&self) -> String {
-        let fingerprint = self.key().fingerprint(HashAlg::Sha256);
+        let fingerprint = self.fingerprint();
         let kind = match &self.certificate {
             Some(certificate) => format!("certificate `{}`, ", certificate.key_id()),
             None => String::new(),

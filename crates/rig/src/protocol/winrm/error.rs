@@ -260,7 +260,7 @@ impl WinRmError {
             }
             Self::LoginKind { .. } => {
                 "run `Set-Item WSMan:\\localhost\\Service\\Auth\\Negotiate $true` on the host, or use \
-                 `useHTTPS: true` without `useNTLM`"
+                 `useHTTPS: true` without `useNTLM`. `useNTLM: false` sends the password even without TLS"
                     .into()
             }
             Self::NoPassword { .. } => {

@@ -114,6 +114,19 @@ impl HttpConnection {
         });
     }
 
+    /// Asks which methods the host offers, without any credential. Fails unless basic authentication is one.
+    pub(super) async fn require_basic(&mut self) -> Result<(), RequestError> {
+        let answer = self.post(frame::PLAIN, None, Vec::new()).await?;
+        if answer.status() != StatusCode::UNAUTHORIZED {
+            return Err(not_win_rm(&answer));
+        }
+        let offers = offers(&answer);
+        match offers.iter().any(|kind| kind.eq_ignore_ascii_case("Basic")) {
+            true => Ok(()),
+            false => Err(RequestError::Login(offers)),
+        }
+    }
+
     /// Selects client certificate authentication for each request.
     pub(super) fn use_certificate(&mut self) {
         self.has_certificate = true;

@@ -160,8 +160,8 @@ impl WinRmConnector {
         }
         match endpoint.password.clone() {
             _ if endpoint.uses_certificate() => Ok(Login::Certificate),
-            Some(password) if endpoint.use_ntlm => Ok(Login::Ntlm(password)),
-            Some(password) => Ok(Login::Basic(password)),
+            Some(password) if endpoint.use_ntlm == Some(false) => Ok(Login::Basic(password)),
+            Some(password) => Ok(Login::Ntlm(password)),
             None => Err(WinRmError::NoPassword {
                 target: target(&endpoint.address, endpoint.port),
                 user: endpoint.user.clone(),
@@ -169,10 +169,33 @@ impl WinRmConnector {
         }
     }
 
-    async fn open(&self, endpoint: &WinRmEndpoint) -> Result<WinRmConnection, ConnectError> {
-        let login = self.check(endpoint)?;
+    /// Returns a pool with one connection.
+    async fn log_in(
+        &self,
+        endpoint: &WinRmEndpoint,
+        login: &Login,
+    ) -> Result<Arc<Pool>, ConnectError> {
         let pool = Arc::new(Pool::new(Arc::clone(&self.shared), endpoint, login.clone()));
+        if matches!(login, Login::Basic(_)) {
+            pool.require_basic().await?;
+        }
         pool.keep(pool.open().await?);
+        Ok(pool)
+    }
+
+    async fn open(&self, endpoint: &WinRmEndpoint) -> Result<WinRmConnection, ConnectError> {
+        let mut login = self.check(endpoint)?;
+        let mut pool = self.log_in(endpoint, &login).await;
+        // Without TLS, anyone on the way could hide NTLM to get the password.
+        if let (Err(ConnectError::WinRm(WinRmError::LoginKind { .. })), Login::Ntlm(password)) =
+            (&pool, &login)
+            && endpoint.use_ntlm.is_none()
+            && endpoint.use_https
+        {
+            login = Login::Basic(password.clone());
+            pool = self.log_in(endpoint, &login).await.or(pool);
+        }
+        let pool = pool?;
         // With basic authentication, the first request verifies the password. NTLM has already
         // verified it in its handshake.
         let permit = match &login {

@@ -129,19 +129,35 @@ impl Pool {
         }
     }
 
+    fn late(&self, stage: &'static str) -> WinRmError {
+        WinRmError::NoAnswer {
+            target: self.target.clone(),
+            stage,
+            limit: self.shared.timeouts.login,
+        }
+    }
+
+    /// Opens a connection without a login. Also returns the channel binding for NTLM.
+    async fn dial(&self) -> Result<(HttpConnection, Option<[u8; 16]>), ConnectError> {
+        let stream = self.shared.dialer.dial(&self.endpoint).await?;
+        let securing = tokio::time::timeout(self.shared.timeouts.login, self.secure(stream)).await;
+        Ok(securing.map_err(|_elapsed| self.late("the TLS handshake"))??)
+    }
+
+    /// Fails unless the host offers basic authentication. A host may close the connection after this answer.
+    pub(super) async fn require_basic(&self) -> Result<(), ConnectError> {
+        let _handshake = self.shared.handshakes.anywhere().await;
+        let (mut connection, _) = self.dial().await?;
+        let asked =
+            tokio::time::timeout(self.shared.timeouts.login, connection.require_basic()).await;
+        let offered = asked.map_err(|_elapsed| self.late("the login"))?;
+        Ok(offered.map_err(|failure| self.explain(failure))?)
+    }
+
     /// Opens and authenticates a new connection.
     pub(super) async fn open(&self) -> Result<HttpConnection, ConnectError> {
         let _handshake = self.shared.handshakes.anywhere().await;
-        let stream = self.shared.dialer.dial(&self.endpoint).await?;
-        let limit = self.shared.timeouts.login;
-        let late = |stage| WinRmError::NoAnswer {
-            target: self.target.clone(),
-            stage,
-            limit,
-        };
-        let securing = tokio::time::timeout(limit, self.secure(stream)).await;
-        let (mut connection, channel) =
-            securing.map_err(|_elapsed| late("the TLS handshake"))??;
+        let (mut connection, channel) = self.dial().await?;
         let user = &self.endpoint.user;
         let password = match &self.login {
             Login::Ntlm(password) => password,
@@ -167,11 +183,11 @@ impl Pool {
         };
         let nonces = self.nonces();
         let login = connection.log_in(&account, binding, &nonces);
-        match tokio::time::timeout(limit, login).await {
+        match tokio::time::timeout(self.shared.timeouts.login, login).await {
             Ok(Ok(())) => permit.accepted(),
             Ok(Err(RequestError::Password)) => return Err(permit.refused().await.into()),
             Ok(Err(failure)) => return Err(self.explain(failure).into()),
-            Err(_elapsed) => return Err(late("the login").into()),
+            Err(_elapsed) => return Err(self.late("the login").into()),
         }
         Ok(connection)
     }
@@ -216,7 +232,7 @@ impl Pool {
 
     /// Lists the schemes in `offers` that launchpad supports as alternatives to the rejected one.
     fn usable(&self, mut offers: Vec<String>) -> String {
-        let other = if self.endpoint.use_ntlm {
+        let other = if matches!(self.login, Login::Ntlm(_)) {
             "Basic"
         } else {
             "Negotiate"
@@ -237,7 +253,7 @@ impl Pool {
             }
             RequestError::Login(offers) => WinRmError::LoginKind {
                 target,
-                kind: if self.endpoint.use_ntlm {
+                kind: if matches!(self.login, Login::Ntlm(_)) {
                     "NTLM"
                 } else {
                     "basic"
