@@ -251,7 +251,9 @@ pub(crate) fn nonzero_duration(text: &str) -> Result<Duration, String> {
 
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     config::duration(text).ok_or_else(|| {
-        format!("invalid duration `{text}`; use for example `90s`, `30m` or `1h30m`")
+        format!(
+            "invalid duration `{text}`; use for example `90s`, `30m` or `1h30m`, and at most a year"
+        )
     })
 }
 

@@ -82,11 +82,14 @@ fn overlap(one: &str, other: &str) -> bool {
 }
 
 /// Decodes `files`, and leaves out the invalid entries.
-pub(crate) fn decode(value: &Value<'_>) -> Vec<HostFile> {
-    let mut taken = Taken::default();
+/// Returns the files to write, and the paths of those to keep.
+pub(crate) fn decode(value: &Value<'_>) -> (Vec<HostFile>, Vec<String>) {
+    let (mut taken, mut kept) = (Taken::default(), Vec::new());
     let items = value.list();
-    let files = items.iter().filter_map(|item| entry(item, &mut taken));
-    files.collect()
+    let files = items
+        .iter()
+        .filter_map(|item| entry(item, &mut taken, &mut kept));
+    (files.collect(), kept)
 }
 
 /// The keys of the earlier paths of a list, and of the directories above them.
@@ -112,10 +115,16 @@ impl Taken {
     }
 }
 
-fn entry(value: &Value<'_>, taken: &mut Taken) -> Option<HostFile> {
+fn entry(value: &Value<'_>, taken: &mut Taken, kept: &mut Vec<String>) -> Option<HostFile> {
     let mut fields = value.fields(&schema::FILE)?;
     let dst = fields.require("dst", "set it to the absolute path of the file on the host");
     let dst = dst.and_then(|value| destination(&value, taken));
+    let others = ["src", "data", "perm", "user", "group"];
+    if others.into_iter().all(|key| fields.given(key).is_none()) {
+        fields.finish();
+        kept.extend(dst);
+        return None;
+    }
     let content = content(&mut fields);
     let is_for_windows = dst.as_deref().is_some_and(is_windows_path);
     let mut attribute = |key: &'static str| {

@@ -99,6 +99,8 @@ pub struct Host {
     pub hooks: Hooks,
     /// The files to write, including those of `hostDefaults`.
     pub files: Vec<HostFile>,
+    /// The paths of the entries without content. These files stay as they are.
+    pub kept_files: Vec<String>,
     /// The local directory of image archives, with `~` expanded.
     pub image_dir: Option<PathBuf>,
     /// Whether to run docker commands with sudo.
@@ -201,6 +203,7 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
     let labels = fields.take("labels").map(|value| labels::decode(&value));
     let hooks = fields.take("hooks").and_then(|value| hooks(&value));
     let files = fields.take("files").map(|value| files::decode(&value));
+    let (files, kept_files) = files.unwrap_or_default();
     let image_dir = fields.take("imageDir").and_then(|value| value.local_path());
     let sudodocker = fields.switch("sudodocker");
     let sudooverride = fields.switch("sudooverride");
@@ -219,7 +222,8 @@ pub(crate) fn decode(value: &Value<'_>, index: usize) -> Option<Host> {
         environment: environment.unwrap_or_default(),
         labels: labels.unwrap_or_default(),
         hooks: hooks.unwrap_or_default(),
-        files: files.unwrap_or_default(),
+        files,
+        kept_files,
         image_dir: image_dir.filter(|path| !path.as_os_str().is_empty()),
         sudodocker,
         sudooverride,

@@ -56,9 +56,17 @@ fn metadata(value: &Value<'_>) -> Option<String> {
         return None;
     }
     let mut fields = value.fields(&schema::METADATA)?;
-    let name = fields.take("name");
+    let name = fields.given("name");
     fields.finish();
     let name = name?;
+    if name.is_null() {
+        let message = format!("`metadata.name` is empty, so the cluster is named `{DEFAULT_NAME}`");
+        name.add(
+            name.warning(Code::EmptyKey, message)
+                .hint("set a name, or remove the key"),
+        );
+        return None;
+    }
     let text = name.text()?;
     if let Some(why) = unsafe_name(&text) {
         let message = format!("{} is not a valid cluster name: {why}", name.shown());

@@ -141,9 +141,14 @@ fn nonzero_duration(text: &str) -> Option<Duration> {
 
 /// Parses a duration such as `90s`, `30m` or `1h30m0s`. A number without a unit is in seconds.
 pub fn duration(text: &str) -> Option<Duration> {
-    if let Ok(seconds) = text.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
+    let seconds = text.parse().ok().or_else(|| seconds_of_units(text))?;
+    Some(Duration::from_secs(seconds)).filter(|time| *time <= MAX_DURATION)
+}
+
+/// Keeps deadlines within the range of the clock.
+const MAX_DURATION: Duration = Duration::from_hours(365 * 24);
+
+fn seconds_of_units(text: &str) -> Option<u64> {
     let mut total: u64 = 0;
     let mut rest = text;
     while !rest.is_empty() {
@@ -159,7 +164,7 @@ pub fn duration(text: &str) -> Option<Duration> {
         total = total.checked_add(number.checked_mul(factor)?)?;
         rest = after.as_str();
     }
-    (!text.is_empty()).then_some(Duration::from_secs(total))
+    (!text.is_empty()).then_some(total)
 }
 
 #[cfg(test)]
@@ -180,7 +185,14 @@ mod tests {
         for (text, seconds) in [("90", 90), ("2h", 7200), ("1h30m5s", 5405), ("0", 0)] {
             assert_eq!(duration(text), Some(Duration::from_secs(seconds)), "{text}");
         }
-        for text in ["", "5d", "m", "1h30", "99999999999999999999s"] {
+        for text in [
+            "",
+            "5d",
+            "m",
+            "1h30",
+            "99999999999999999999s",
+            "9223372036854775807",
+        ] {
             assert_eq!(duration(text), None, "{text}");
         }
     }

@@ -198,7 +198,7 @@ pub(crate) static HOST_DEFAULTS: Block = Block {
 pub(crate) static FILE: Block = Block {
     name: "file",
     title: "File",
-    about: "A file to write to the host, with either `src` or `data`.",
+    about: "A file to write to the host, with either `src` or `data`. An entry with only `dst` keeps an existing file as it is.",
     keys: &[
         key(
             "dst",

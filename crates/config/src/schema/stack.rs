@@ -3,6 +3,9 @@
 use crate::text::node::{self, Node};
 use crate::text::shown::nearest;
 
+/// The distance of the full-width forms of East Asian keyboards from ASCII.
+const FULL_WIDTH_OFFSET: u32 = 0xfee0;
+
 /// The `kind` of a cluster without MKE.
 pub(crate) const SWARM_KIND: &str = "swarm";
 
@@ -24,10 +27,14 @@ impl Stack {
     pub(crate) fn of(root: &Node) -> Self {
         let kind = node::value(root, "kind").and_then(Node::scalar);
         // A typo is an error of its own, and must not cause more by demanding the keys of MKE.
-        if kind
-            .and_then(|kind| nearest(&kind.text, &[SWARM_KIND]))
-            .is_none()
-        {
+        let narrow = |c: char| match c {
+            '\u{ff01}'..='\u{ff5e}' => {
+                char::from_u32(u32::from(c) - FULL_WIDTH_OFFSET).unwrap_or(c)
+            }
+            _ => c,
+        };
+        let kind = kind.map(|kind| String::from_iter(kind.text.chars().map(narrow)));
+        if kind.is_none_or(|kind| kind != SWARM_KIND && nearest(&kind, &[SWARM_KIND]).is_none()) {
             return Self::Mke;
         }
         match node::value(root, "spec.mcr.channel") {

@@ -322,7 +322,14 @@ impl Writer<'_> {
         if host.hooks != Hooks::default() {
             map.put("hooks", self.hooks(&host.hooks, &below("hooks")));
         }
-        let files = Vec::from_iter(host.files.iter().map(|file| self.host_file(file)));
+        let kept = host.kept_files.iter();
+        let kept = kept.map(|dst| Tree::Map(vec![("dst".to_owned(), plain(dst))]));
+        let files = Vec::from_iter(
+            host.files
+                .iter()
+                .map(|file| self.host_file(file))
+                .chain(kept),
+        );
         map.some("files", (!files.is_empty()).then_some(Tree::List(files)));
         map.some("imageDir", host.image_dir.as_deref().map(path));
         map.put("sudodocker", switch(host.sudodocker));
@@ -482,7 +489,7 @@ impl Writer<'_> {
         );
         map.put("useHTTPS", switch(block.use_https));
         map.put("insecure", switch(block.tls.insecure));
-        map.put("useNTLM", switch(block.use_ntlm));
+        map.some("useNTLM", block.use_ntlm.map(switch));
         map.some("caCertPath", block.tls.ca_path.as_deref().map(path));
         map.some(
             "certPath",

@@ -143,16 +143,20 @@ fn words(value: &str) -> Option<Vec<String>> {
 /// `/etc/environment` is not sufficient. On Debian, PAM reads it only at login, so the run that
 /// writes the file would not see the change. Some SSH servers do not use PAM at all. Lowercase
 /// variants are added, because apt reads only lowercase names and curl ignores an uppercase
-/// `HTTP_PROXY`.
+/// `HTTP_PROXY`. A proxy without a scheme gets `http://`, which the engine and curl assume, and apt needs.
 pub fn for_commands(environment: &BTreeMap<String, String>) -> BTreeMap<String, SecretString> {
     let settings = || {
         let all = environment.iter();
         all.filter(|(name, _)| is_proxy(name) && is_name(name))
     };
-    let value = |value: &String| SecretString::from(value.as_str());
-    let lower = settings().map(|(name, text)| (name.to_ascii_lowercase(), value(text)));
+    let value = |name: &str, text: &str| {
+        let is_bare =
+            !name.eq_ignore_ascii_case("no_proxy") && !text.is_empty() && !text.contains("://");
+        SecretString::from(format!("{}{text}", if is_bare { "http://" } else { "" }))
+    };
+    let lower = settings().map(|(name, text)| (name.to_ascii_lowercase(), value(name, text)));
     lower
-        .chain(settings().map(|(name, text)| (name.clone(), value(text))))
+        .chain(settings().map(|(name, text)| (name.clone(), value(name, text))))
         .collect()
 }
 
@@ -235,9 +239,9 @@ mod tests {
         assert_eq!(
             found,
             [
-                ("HTTPS_PROXY", "a"),
+                ("HTTPS_PROXY", "http://a"),
                 ("NO_PROXY", "b"),
-                ("https_proxy", "a"),
+                ("https_proxy", "http://a"),
                 ("no_proxy", "c")
             ]
         );

@@ -175,6 +175,7 @@ fn unread_host(member: &Member<'_>, all: &[Member<'_>], role: Role) -> AdoptedHo
         mcr_config: guess(|facts| !facts.files.owned.daemon_json.is_empty()),
         environment: guess(|facts| !facts.files.owned.environment.is_empty()),
         labels: Settings::Unmanaged,
+        files: Vec::new(),
         to_do: None,
         notes: Vec::new(),
     }
@@ -185,7 +186,7 @@ fn add_facts(host: &mut AdoptedHost, facts: &Facts, channel: Option<&str>) {
         channel.is_some_and(|channel| releases::keeps_engine(facts, channel, &mut host.notes));
     host.mcr_config = settings::engine(facts, channel, &mut host.notes);
     host.environment = settings::environment(facts, &mut host.notes);
-    host.notes.extend(settings::created_files(facts));
+    host.files = facts.files.owned.created_files.keys().cloned().collect();
     host.notes.extend(settings::pending_restart(facts));
     if facts.engine.has_edited_settings {
         let note = "daemon.json was edited after the engine started, so `mcrConfig` may have \

@@ -132,12 +132,6 @@ fn listed(
     Settings::Known(valid)
 }
 
-/// Returns a note for each file that launchpad has created. Their contents may be secret.
-pub(super) fn created_files(facts: &Facts) -> impl Iterator<Item = String> {
-    let paths = facts.files.owned.created_files.keys();
-    paths.map(|path| format!("`apply` removes {path} unless you add it to `files`"))
-}
-
 /// Returns a note if `apply` restarts the engine whatever the configuration says.
 pub(super) fn pending_restart(facts: &Facts) -> Option<String> {
     let why = match &facts.engine.state {

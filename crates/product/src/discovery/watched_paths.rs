@@ -30,6 +30,7 @@ fn watch<'p>(run: &Run, id: HostId, paths: impl Iterator<Item = &'p String>) {
 pub(super) async fn gather_with_files(run: &Run, id: HostId) -> Result<Facts, Failure> {
     let configured = run.host_config(id).files.iter();
     watch(run, id, configured.map(|file| &file.dst));
+    watch(run, id, run.host_config(id).kept_files.iter());
     let facts = gather(run, id).await?;
     let (owned, seen) = (&facts.files.owned, &facts.files.paths);
     watch(run, id, owned.created_files.keys());

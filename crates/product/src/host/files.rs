@@ -105,7 +105,8 @@ pub(crate) fn changes_below(run: &Run, id: HostId, facts: &Facts, directory: &st
 /// Returns the changes that `apply` or `restore` makes to the files of a host.
 pub(super) fn planned(run: &Run, id: HostId, facts: &Facts) -> Option<FileChanges> {
     let wanted = Vec::from_iter(wanted(run, id, facts));
-    FileChanges::decide(&wanted, facts).filter(|_| !run.keeps_files())
+    let kept = &run.host_config(id).kept_files;
+    FileChanges::decide(&wanted, kept, facts).filter(|_| !run.keeps_files())
 }
 
 /// Returns the writes and removals that the run has yet to make on a host.
@@ -155,15 +156,16 @@ fn file_at<'f>(facts: &'f Facts, path: &str) -> Option<&'f FileState> {
 }
 
 impl FileChanges {
-    /// Returns the changes that leave the host with the `wanted` files, if there are any.
-    pub(super) fn decide(wanted: &[&HostFile], facts: &Facts) -> Option<Self> {
+    /// Returns the changes that leave the host with the `wanted` and the `kept` files, if there are any.
+    pub(super) fn decide(wanted: &[&HostFile], kept: &[String], facts: &Facts) -> Option<Self> {
         let before = settled(facts);
         let writes = wanted.iter().filter_map(|file| write(file, facts));
         let mut changes = Self {
             write: writes.collect(),
             ..Self::default()
         };
-        let keys = Vec::from_iter(wanted.iter().map(|file| path_key(&file.dst)));
+        let paths = wanted.iter().map(|file| &file.dst).chain(kept);
+        let keys = Vec::from_iter(paths.map(|path| path_key(path)));
         // A link to a directory gives a file two paths.
         let is_wanted = |file: &FileState| {
             let mut others = wanted.iter().filter_map(|one| file_at(facts, &one.dst));

@@ -24,7 +24,7 @@ impl Phase<ClusterDomain> for RemoveFiles {
 
     fn plan(&self, hosts: &Hosts) -> Plan<FileChanges> {
         Plan::for_each(hosts, "launchpad has created no files", |id, host| {
-            let change = FileChanges::decide(&[], &host.facts)?;
+            let change = FileChanges::decide(&[], &[], &host.facts)?;
             let step = Step::new(id, change, "the cluster is reset", Disruption::Live);
             Some(step.of_kind(StepKind::Remove))
         })

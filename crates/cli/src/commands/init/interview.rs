@@ -68,6 +68,12 @@ impl Interview<'_> {
                 .await?;
             known.name = Some(name);
         }
+        let needs_mke = known.mke_version.is_some() || arguments.msr_hosts.is_some();
+        if arguments.kind.is_none() && !needs_mke {
+            known.is_plain_swarm = self
+                .ask("Kind of cluster (swarm or mke)", "mke", is_swarm)
+                .await?;
+        }
         if known.mke_version.is_none() && !known.is_plain_swarm {
             let version = self
                 .ask("Version of MKE", DEFAULT_MKE, parse_version)
@@ -151,7 +157,8 @@ impl Interview<'_> {
     ) -> Result<Starter, Aborted> {
         let total = known.hosts.len();
         let has_roles = known.hosts.iter().any(|host| host.role.is_some());
-        let is_asked = arguments.kind.is_none() && arguments.msr_hosts.is_none() && !has_roles;
+        let is_open = arguments.kind.is_none() && arguments.msr_hosts.is_none();
+        let is_asked = is_open && !has_roles && !known.is_plain_swarm;
         if is_asked && total > 1 {
             let starter = known.clone();
             let count = move |text: &str| {
@@ -262,6 +269,17 @@ const ABSENT: &str = "none";
 const LATER: &str = "later";
 /// The answer that leaves key selection to the agent and ssh_config.
 const NO_KEY: &str = "the SSH default";
+
+fn is_swarm(kind: &str) -> Result<bool, String> {
+    match kind {
+        "swarm" => Ok(true),
+        "mke" => Ok(false),
+        _ => Err(
+            "type `swarm` for a plain Docker swarm, or `mke` for Mirantis Kubernetes Engine"
+                .to_owned(),
+        ),
+    }
+}
 
 fn number(text: &str) -> Result<usize, String> {
     text.parse()

@@ -68,6 +68,8 @@ pub struct AdoptedHost {
     pub mcr_config: Settings,
     pub environment: Settings,
     pub labels: Settings,
+    /// The files that launchpad has created, and would remove unless they are listed.
+    pub files: Vec<String>,
     /// What the user has to do before the entry is complete.
     pub to_do: Option<String>,
     /// Differences between the host and its entry.

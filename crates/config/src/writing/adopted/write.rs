@@ -50,10 +50,10 @@ pub(super) fn document(adopted: &Adopted, variables: &[Variable]) -> String {
 
 fn header(lines: &mut Lines, adopted: &Adopted, variables: &[Variable]) {
     let unknown = if adopted.mke_version.is_some() {
-        "Licenses, certificates, files, hooks, image repositories, `imageDir`, `cloud`, `configData`, the \
+        "Licenses, certificates, the content of files, hooks, image repositories, `imageDir`, `cloud`, `configData`, the \
          settings of the swarm and most flags of the installers"
     } else {
-        "Files, hooks and most settings of the swarm"
+        "The content of files, hooks and most settings of the swarm"
     };
     let init = Suggest::Init;
     lines.comment(
@@ -110,6 +110,14 @@ fn hosts(lines: &mut Lines, hosts: &[AdoptedHost]) {
                 Settings::Known(_) | Settings::Inherited | Settings::Unmanaged => continue,
             };
             entries.push((key.to_owned(), value));
+        }
+        if !host.files.is_empty() {
+            lines.comment(
+                4,
+                "These `files` stay as they are. To manage their content, add `src` or `data`.",
+            );
+            let files = host.files.iter().map(|path| json!({"dst": escaped(path)}));
+            entries.push(("files".to_owned(), tree(&files.collect())));
         }
         lines.tree(4, &Tree::List(vec![Tree::Map(entries)]));
     }

@@ -39,6 +39,12 @@ pub(super) fn document(starter: &Starter, assigned: &[Assigned]) -> String {
     hosts(&mut lines, starter, assigned);
     if starter.is_plain_swarm {
         engine_of_swarm(&mut lines, starter);
+        lines.comment(
+            2,
+            "Refuse `reset`, and remove only the nodes that are listed in `remove`.",
+        );
+        lines.line(2, "cluster:");
+        lines.line(4, "protect: true");
     } else {
         runtime(&mut lines, starter);
         mke(&mut lines, starter, assigned);
@@ -60,12 +66,22 @@ fn hosts(lines: &mut Lines, starter: &Starter, assigned: &[Assigned]) {
     };
     let user = shared(all, starter.user.as_deref(), |host| host.user.as_deref());
     let key = shared(all, starter.key.as_deref(), |host| host.key.as_deref());
-    if user.or(key).is_some() {
+    if user.or(key).is_some() || starter.is_plain_swarm {
         lines.comment(2, "Settings of all hosts. A host can override them.");
         lines.line(2, "hostDefaults:");
         lines.line(4, "all:");
+    }
+    if user.or(key).is_some() {
         lines.line(6, "ssh:");
         login(lines, user, key);
+    }
+    if starter.is_plain_swarm {
+        lines.comment(
+            6,
+            "By default, the logs of containers grow until the disk is full.",
+        );
+        lines.line(6, "mcrConfig:");
+        lines.line(8, r#"log-opts: {max-size: 10m, max-file: "3"}"#);
     }
     let is_without = |one: &Assigned| one.host.user.is_none() && !one.host.is_local;
     if assigned.is_empty() {
