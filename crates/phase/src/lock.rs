@@ -238,7 +238,7 @@ async fn renew(
                 let (message, hint) = match has_rebooted {
                     true => (
                         "the host has rebooted, which ended its steps and removed the run lock",
-                        "run the same command again",
+                        "find out why it has rebooted, then continue the run",
                     ),
                     false => (
                         "the run lock was lost: another run took it over",

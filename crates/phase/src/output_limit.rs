@@ -17,6 +17,9 @@ const MAX_LINE: usize = 64 << 10;
 /// Longer commands lose their middle. An argument can list all workloads of a node.
 const MAX_COMMAND: usize = 4 << 10;
 
+/// Longer lines of a failure lose their middle. It is shown on the terminal.
+const MAX_FAILURE_LINE: usize = 4 << 10;
+
 /// The approximate size of an event without its line.
 pub(crate) const OVERHEAD: usize = 128;
 
@@ -44,6 +47,14 @@ impl OutputLimit {
     pub(crate) fn admit(&mut self, mut event: Event, mut pass: impl FnMut(Event)) {
         if let Event::CommandStarted { command, .. } = &mut event {
             shorten(command, MAX_COMMAND);
+        }
+        if let Event::Failed { failure } | Event::Excluded { failure, .. } = &mut event {
+            let command = failure.command.iter_mut();
+            let output =
+                command.flat_map(|it| it.stderr_tail.iter_mut().chain(&mut it.stdout_tail));
+            for line in output.chain(&mut failure.causes) {
+                shorten(line, MAX_FAILURE_LINE);
+            }
         }
         let mut end = |source| self.0.remove(&source).into_iter().flat_map(Output::finish);
         let source = match &event {

@@ -96,7 +96,6 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         purpose: Some(Purpose::Install),
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         inputs: RunInputs {
-            plan_predates_risks: reviewed.as_ref().is_some_and(|saved| !saved.lists_risks),
             newer_warnings: reviewed
                 .as_ref()
                 .map(Reviewed::newer_warnings)

@@ -26,6 +26,9 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// The instruction that replaces a resume command which cannot be pasted.
 const REPEAT_ORIGINAL: &str = "repeat your original command";
 
+/// A failure after the last turn must not lead to another roll.
+const FINISHED: &str = "The roll has finished on all hosts, and needs no second run";
+
 #[derive(Debug, Clone, Args)]
 #[command(group(ArgGroup::new("work").args(["reboot", "program"]).required(true).multiple(true)))]
 // The help lists the flags of `work` first, but the path precedes its command.
@@ -33,7 +36,7 @@ const REPEAT_ORIGINAL: &str = "repeat your original command";
 pub(crate) struct RollArguments {
     #[command(flatten)]
     pub(crate) work: RollWork,
-    /// Continue an unfinished roll with the same command, and skip the hosts that are done
+    /// Continue an unfinished roll with the same command, and skip the hosts that are done; keeps its `--sudo`
     #[arg(long)]
     pub(crate) resume: bool,
     #[command(flatten)]
@@ -120,7 +123,11 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
             }
         }
     }
-    outcome::conclude(world, &finished, &options.print)
+    let concluded = outcome::conclude(world, &finished, &options.print);
+    concluded.map_err(|error| match finished.report.ending {
+        Ending::Done => CliError::Prepare(phase::failure::chain(&error)).hint(FINISHED),
+        _ => error,
+    })
 }
 
 /// Refuses a command that shuts its host down: the next host would start before this one is back.
@@ -164,8 +171,14 @@ fn check_program(masked: &[String]) -> Result<(), CliError> {
 /// Returns the command that completes an incomplete run, if there is one.
 fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     let remaining = Remaining::of(run);
-    if remaining.hosts.is_empty() {
+    if !remaining.has_begun {
         return Vec::new();
+    }
+    if remaining.hosts.is_empty() {
+        return vec![NextCommand {
+            why: format!("{FINISHED}. To see what is left to correct"),
+            command: run.config.command_line(Suggest::Status),
+        }];
     }
     let names = |hosts: &[HostId]| hosts.iter().map(|id| run.name(*id)).collect::<Vec<_>>();
     let hosts = names(&remaining.hosts);

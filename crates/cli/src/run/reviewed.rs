@@ -9,6 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use phase::consent::PLAN_CHANGED;
 use phase::event::PhaseName;
 use phase::permission::Permissions;
+use phase::plan::Risk;
 use phase::{Consent, Disruption, Failure, PlanReport, PlannedStep};
 use product::check_id::CheckId;
 use product::run::{DrainSettings, Run};
@@ -41,6 +42,14 @@ const ADDED_WARNINGS: &[CheckId] = &[
     CheckId::SmallMtu,
 ];
 
+/// The ids of the risks that need approval, apart from the notice `outage`.
+const HARMS: [CheckId; 4] = [
+    CheckId::WillNotReturn,
+    CheckId::MayNotReturn,
+    CheckId::LocalVolume,
+    CheckId::EmptyDir,
+];
+
 /// A plan saved for review.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Reviewed {
@@ -55,9 +64,6 @@ pub(crate) struct Reviewed {
     pub(crate) titles: Titles,
     /// Absent in files written by earlier releases.
     pins: Option<Pins>,
-    /// Whether the plan has named the risks to workloads. False in files of earlier releases.
-    #[serde(default)]
-    pub(crate) lists_risks: bool,
     /// How many of [`ADDED_WARNINGS`] the release that saved the plan had.
     #[serde(default)]
     known_warnings: usize,
@@ -108,7 +114,6 @@ impl Reviewed {
             cluster: run.config.name.clone(),
             workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
-            lists_risks: true,
             known_warnings: ADDED_WARNINGS.len(),
             plan,
             titles,
@@ -134,8 +139,7 @@ impl Reviewed {
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
         // The other ids only exempt warnings, which may be newer than the plan.
         let skipped = run.inputs.skipped_checks.iter().flatten();
-        let only_warns = |id: &str| !self.lists_risks && id == CheckId::LocalVolume.as_str();
-        let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id) && !only_warns(id));
+        let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id));
         if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
             let message = format!("the plan was created without `--skip-check {id}`");
             let hint = format!("review a new one: `{}`", self.again);
@@ -238,6 +242,28 @@ impl Reviewed {
         })
     }
 
+    /// Refuses the outages and losses of workloads that the saved plan did not show.
+    fn check_risks(&self, plan: &PlanReport) -> Result<(), Failure> {
+        let is_harm =
+            |risk: &&Risk| risk.id == "outage" || HARMS.iter().any(|it| it.as_str() == risk.id);
+        let is_new = |risk: &&Risk| {
+            let mut shown = self.plan.risks.iter();
+            !shown.any(|old| old.workload == risk.workload && old.id == risk.id)
+        };
+        let new: Vec<&Risk> = plan.risks.iter().filter(is_harm).filter(is_new).collect();
+        if new.is_empty() {
+            return Ok(());
+        }
+        let message = "the run would now cause outages that the saved plan did not show";
+        let mut failure =
+            Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
+        let listed = new.iter().take(MAX_LISTED_STEPS);
+        failure.causes = listed
+            .map(|risk| format!("{risk}: {}", risk.cause))
+            .collect();
+        Err(failure.with_id(PLAN_CHANGED))
+    }
+
     /// Returns the steps of `plan` that were not reviewed.
     fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
         let steps = plan.steps.iter().filter(|step| step.needs_review());
@@ -293,11 +319,11 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
 
 #[async_trait]
 impl Consent for Reviewed {
-    /// Rejects unreviewed steps. Reviewed steps may be absent if an interrupted run completed them.
+    /// Rejects unreviewed steps and outages. Reviewed steps may be absent if an interrupted run completed them.
     async fn ask(&self, plan: &PlanReport, _: &[PhaseName]) -> Result<(), Failure> {
         let new = self.unreviewed(plan);
         if new.is_empty() {
-            return Ok(());
+            return self.check_risks(plan);
         }
         let is_second = self.plan.plan_again.is_some() && plan.plan_again.is_none();
         let message = match is_second {

@@ -23,7 +23,7 @@ use crate::maintenance::{agenda, hooks, patch};
 use crate::mke::{inspect_mke, readiness};
 use crate::msr;
 use crate::msr::health::Answer;
-use crate::overlay::survey;
+use crate::overlay::new_nodes;
 use crate::ports::check_ports;
 use crate::recovery::{forced_engine, wait_for_services};
 use crate::run::retry::retry;
@@ -92,12 +92,14 @@ impl Domain for ClusterDomain {
 
     async fn examine(cx: &Context<Self>, hosts: &Hosts) {
         withheld::reset(&cx.run);
-        survey::note_nodes(hosts);
+        new_nodes::note(hosts);
         Box::pin(baseline::examine(cx, hosts)).await;
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
-        cluster::summarise(run, hosts)
+        let mut cluster = cluster::summarise(run, hosts);
+        cluster.held_back = agenda::half_changed::held_back(run, &cluster.nodes, hosts);
+        cluster
     }
 
     fn may_be_excluded(run: &Run, host: HostId) -> bool {
@@ -198,7 +200,7 @@ impl Domain for ClusterDomain {
 
     async fn finish(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {
         install_settings::update_records(cx, hosts).await;
-        Box::pin(survey::test_new_nodes(cx, hosts)).await;
+        let network = Box::pin(new_nodes::test(cx, hosts)).await;
         // A former manager joins again without new facts of the leader.
         let fresh = match hosts.cluster.leader {
             Some(leader) if cx.run.repairs_disaster() => {
@@ -210,7 +212,9 @@ impl Domain for ClusterDomain {
         let services = Box::pin(wait_for_services::conclude(cx, hosts)).await;
         Box::pin(turn::finish(cx, hosts)).await?;
         services?;
+        network?;
         completeness::conclude(cx)?;
+        agenda::half_changed::conclude(cx, hosts)?;
         withheld::conclude(cx)?;
         patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
     }

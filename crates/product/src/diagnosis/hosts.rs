@@ -189,7 +189,8 @@ fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         true => exec_hint(run, id, "docker system df"),
         false => exec_hint(run, id, "df -h"),
     };
-    let mut found = file_systems(id, places);
+    let all = || places.iter().chain(&facts.system.system_places);
+    let mut found = file_systems(id, all());
     if places.first().is_none_or(|data| data.free_kib.is_none()) {
         found.push(CheckId::DiskSpace.error(id, "the free disk space cannot be read", hint()));
     }
@@ -200,7 +201,7 @@ fn disks(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         let is_filled = place.used_percent >= Some(NEARLY_FULL_PERCENT);
         (lacks_space || is_filled) && place.trouble().is_none()
     };
-    let low = places.iter().filter(is_low);
+    let low = all().filter(is_low);
     let mounts: BTreeSet<&str> = low.map(Place::file_system).collect();
     for mount in mounts {
         found.push(CheckId::DiskSpace.warning(id, format!("`{mount}` is nearly full"), hint()));

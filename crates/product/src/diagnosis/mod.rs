@@ -30,6 +30,7 @@ use phase::phases::Severity;
 use phase::{Finding, HostId};
 
 use crate::check_id::CheckId;
+use crate::maintenance::agenda::half_changed;
 use crate::maintenance::{hooks, roll, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
 use crate::run::Hosts;
@@ -112,7 +113,7 @@ checks! {
     Swarm swarm::checks::clones:                  Yes        Yes    Yes         Yes      Yes      __       Yes;
     Swarm members::split_managers:                Yes        Yes    Yes         Yes      __       Yes      Yes;
     Swarm hooks::findings:                        Yes        Stays  Unselected  __       __       __       __;
-    Swarm cluster_name::finding:                  Error      Yes    Error       __       __       __       __;
+    Swarm cluster_name::finding:                  Error      Error  Error       __       __       __       __;
     Swarm swarm::checks::autolock:                Yes        __     __          __       __       __       __;
     Swarm cluster::lost_managers:                 Yes        __     __          __       __       __       __;
     Swarm cluster::empty_swarm:                   __         Yes    __          __       __       __       __;
@@ -145,8 +146,10 @@ checks! {
     Mke   mke::checks::held_back:                 __         Yes    __          __       __       __       __;
     Swarm baseline::findings:                     __         Yes    Yes         __       __       __       __;
     Swarm drain::checks::left_drained:            __         Yes    Yes         __       __       __       __;
+    Swarm half_changed::for_status:               Yes        __     __          __       __       __       __;
     Swarm roll::findings::for_status:             Yes        __     __          __       __       __       __;
-    Swarm roll::findings::failed_commands:        __         Yes    Yes         __       __       __       __;
+    Swarm half_changed::before_apply:             __         Yes    __          __       __       __       __;
+    Swarm half_changed::before_rollout:           __         __     Yes         __       __       __       __;
     Swarm roll::findings::unfinished_rolls:       __         __     Yes         __       __       __       __;
     Mke   drain::checks::pods:                    __         Yes    __          __       __       __       __;
     Mke   drain::checks::removals:                __         Yes    __          __       __       __       __;

@@ -19,11 +19,14 @@ use crate::facts::parse::foreign;
 use crate::facts::parse::{beginning, parse};
 use crate::facts::{Discovery, Facts, ParseContext, Sudo, SwarmState};
 use crate::run::failure::explain;
-use crate::run::settings::node_network;
+use crate::run::settings::{node_network, overlay_mtu};
 use crate::run::standing::Unread;
 use crate::run::{ClusterDomain, Run, lock};
 use crate::tool::names::POD_PREFIX;
 use crate::tool::{LABEL_OPERATION, MSR};
+
+/// The exit status of a shell that does not find a program.
+const NOT_FOUND: u32 = 127;
 
 /// Runs the discovery script on a host, and parses its output.
 pub async fn gather(run: &Run, id: HostId) -> Result<Facts, Failure> {
@@ -148,6 +151,8 @@ async fn run_script(
     }
     lock::record(run, id, &facts);
     node_network::record(run, id, &mut facts);
+    overlay_mtu::record(run, id, &facts);
+    facts.system.login_key = host.connection_details().await.login_key;
     let installer = facts.installers.get(MSR.container);
     let restarts = |operation| ["upgrade", "reconfigure"].contains(&operation);
     if installer.is_some_and(|one| one.running && restarts(one.label(LABEL_OPERATION))) {
@@ -165,7 +170,13 @@ pub async fn read_membership(
     let output = host
         .run(platform.membership())
         .await
-        .map_err(|error| explain("cannot read the swarm membership", &error))?;
+        .map_err(|error| match error.exited() {
+            Some((_, status, _)) if status.code() == Some(NOT_FOUND) => {
+                Failure::new("the `docker` command is missing")
+                    .hint("install it on the host; Debian 13 has it in the package `docker-cli`")
+            }
+            _ => explain("cannot read the swarm membership", &error),
+        })?;
     parse_membership(&output.stdout_text(), facts)
 }
 

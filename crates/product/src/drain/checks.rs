@@ -96,6 +96,8 @@ pub(crate) fn left_drained(hosts: &Hosts) -> Vec<Finding> {
         let host = host_suffix(hosts, id, &node.hostname);
         let (why, hint) = if node.state != NodeState::Ready {
             (format!(" while it is {}", node.state), RETURN_HINT)
+        } else if hosts.cluster.stays_drained(id) {
+            return None;
         } else if broken.contains(id) {
             (" until its host is repaired".to_owned(), STAYS_DRAINED)
         } else if !hosts.cluster.is_selected(id) {

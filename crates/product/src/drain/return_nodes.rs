@@ -1,6 +1,6 @@
 //! Restores nodes that an interrupted run left drained. This happens before any other node is
 //! drained, so that evicted workloads can be rescheduled. A node that `--only` excludes stays
-//! drained, because the work on it may have failed halfway.
+//! drained, because the work on it may have failed halfway. So does one that is known to be half changed.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -8,7 +8,7 @@
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
 # $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the internal certificates,
-#    IP forwarding, and the signs of a pending reboot.
+#    IP forwarding, the signs of a pending reboot, and the space for logs and updates.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 # $8 paths of `files`, one on each line
 #
@@ -222,6 +222,16 @@ if [ -n "$all" ]; then
       [ ! -f "$place" ] || text=$text${text:+$nl}$place
     done
     say reboot-signs 0
+    # Where logs and updates go.
+    set --
+    text=
+    for place in /var/log /var/cache /boot; do
+      [ -d $place ] || continue
+      set -- "$@" $place
+      text=$text${text:+$nl}"rw $place"
+    done
+    say system-places 0
+    [ $# = 0 ] || slow system-disks 5 df -k --output=source,size,used,avail,pcent,itotal,iavail,target "$@"
   fi
 fi
 text=$(command -v dockerd)

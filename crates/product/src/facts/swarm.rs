@@ -88,6 +88,9 @@ pub struct Node {
     pub engine_version: String,
     #[serde(skip)]
     pub engine_labels: BTreeMap<String, String>,
+    /// When the node has joined, by the clock of the leader.
+    #[serde(skip)]
+    pub created_at: Option<jiff::Timestamp>,
 }
 
 /// The platform of a node or an image. A field is empty if it is unknown, or if any value matches.

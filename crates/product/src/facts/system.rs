@@ -21,6 +21,9 @@ pub struct System {
     pub no_privilege: Option<NoPrivilege>,
     /// The name of the login user.
     pub login: String,
+    /// The fingerprint of the SSH key of that login, unless it has used something else.
+    #[serde(skip)]
+    pub login_key: Option<String>,
     pub os: Os,
     /// As printed by `uname -m`.
     pub architecture: String,
@@ -36,6 +39,9 @@ pub struct System {
     /// The directories that launchpad and the engine write to. The data directory comes first.
     #[serde(skip)]
     pub places: Vec<Place>,
+    /// The directories for logs and updates. Only `status` asks, and only for their free space.
+    #[serde(skip)]
+    pub system_places: Vec<Place>,
     /// The estimated offset of the host's clock from the local clock. Positive if it is ahead.
     #[serde(skip)]
     pub clock_skew_seconds: f64,

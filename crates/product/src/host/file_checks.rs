@@ -8,6 +8,7 @@ use phase::{Finding, HostId};
 use crate::check_id::CheckId;
 use crate::facts::{Facts, PathState};
 use crate::host::files::{wanted, write};
+use crate::host::login_key;
 use crate::run::{Hosts, Job, Run};
 
 pub(super) const RESTART_HINT: &str =
@@ -24,6 +25,8 @@ pub(crate) fn findings(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             found.extend(early_hook(run, id, file, facts));
         }
         found.extend(restarting_hook(run, id, facts));
+        found.extend(missing_kept_files(run, id, facts));
+        found.extend(login_key::finding(run, id, facts));
     }
     found
 }
@@ -76,6 +79,21 @@ fn unwritable(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
         Some(CheckId::HostFile.error(id, message, hint))
     };
     wanted(run, id, facts).filter_map(finding).collect()
+}
+
+/// Reports the entries without content whose files do not exist, as on a reinstalled host.
+fn missing_kept_files(run: &Run, id: HostId, facts: &Facts) -> impl Iterator<Item = Finding> {
+    let kept = run.host_config(id).kept_files.iter();
+    let missing =
+        kept.filter(|path| matches!(facts.files.paths.get(*path), Some(PathState::Absent(_))));
+    missing.map(move |path| {
+        let message = format!("`{path}` does not exist, and its entry in `files` has no content");
+        CheckId::HostFile.error(
+            id,
+            message,
+            "set `src` or `data` in that entry, or remove it",
+        )
+    })
 }
 
 const ACCOUNT_TOOLS: [&str; 4] = ["useradd", "adduser", "groupadd", "addgroup"];

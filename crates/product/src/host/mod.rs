@@ -7,6 +7,7 @@ pub(crate) mod conflicts;
 pub(crate) mod file_checks;
 pub(crate) mod files;
 pub(crate) mod inspect_routes;
+mod login_key;
 pub mod prepare_hosts;
 pub(crate) mod reboot;
 pub(crate) mod remove_files;

@@ -164,7 +164,14 @@ impl Upgrade for Roll {
     ) -> Result<(), Failure> {
         let milestone = progress::milestone(&cx.run, id);
         let result = match (task, milestone) {
-            (Task::Run { .. }, None) => run_and_check(cx, id, hosts).await,
+            (Task::Run { is_elevated, .. }, None) => {
+                let user = if *is_elevated {
+                    User::Root
+                } else {
+                    User::Login
+                };
+                run_and_check(cx, id, user, hosts).await
+            }
             (Task::Reboot, None | Some(Milestone::Changed)) => reboot_host(cx, id, hosts).await,
             _ => Ok(()),
         };
@@ -225,7 +232,7 @@ fn steps(hosts: &Hosts, id: HostId, turn: &Turn) -> Vec<Step<NodeStep<Task>>> {
     if turn.work == Work::All && !job.command.is_empty() {
         let task = Task::Run {
             command: shown_command(run),
-            is_elevated: job.is_elevated,
+            is_elevated: turn.is_elevated,
         };
         // Any command may restart the engine, for example by upgrading a package.
         steps.push(step(task, Disruption::Restart).doing([phase::Effect::RunsCommand]));
@@ -266,15 +273,23 @@ fn shown_command(run: &Run) -> String {
     rig::shell::show(words.iter().map(String::as_str))
 }
 
+/// Who runs the command on a host.
+#[derive(Clone, Copy)]
+enum User {
+    Login,
+    Root,
+}
+
 async fn run_and_check(
     cx: &Context<ClusterDomain>,
     id: HostId,
+    user: User,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     let facts = &hosts[id].facts;
     let before = Shutdowns::read(cx, id, facts).await?;
     progress::reach(cx, id, Milestone::CommandStarted, hosts).await;
-    run_command(cx, id).await?;
+    run_command(cx, id, user).await?;
     progress::reach(cx, id, Milestone::Changed, hosts).await;
     roll_aftermath::warn_of_new_major(cx, id, hosts).await;
     check_engine(cx, id, hosts).await?;
@@ -301,7 +316,7 @@ async fn check_engine(
     checked
 }
 
-async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
+async fn run_command(cx: &Context<ClusterDomain>, id: HostId, user: User) -> Result<(), Failure> {
     let (host, job) = (cx.run.host(id)?, cx.run.roll());
     let command = Command::words(job.command.iter().cloned(), Effect::Change)
         .title(shown_command(&cx.run))
@@ -310,9 +325,9 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
     // Pass the variables explicitly: the session may predate changes to /etc/environment.
     let environment = cx.run.environment(id).into_iter();
     let command = environment.fold(command, |command, (name, value)| command.env(name, value));
-    let command = match job.is_elevated {
-        true => command.elevated(),
-        false => command,
+    let command = match user {
+        User::Root => command.elevated(),
+        User::Login => command,
     };
     let mut stdout = StdoutTail::default();
     let mut show = |line: &str| {
@@ -333,9 +348,11 @@ async fn run_command(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Fail
             stderr_tail: last_lines(&ended.stderr),
             stdout_tail: stdout.into_lines(),
         });
-        return Err(failure.hint(match job.is_elevated {
-            true => "check on the host what the command has changed",
-            false => "check on the host what the command has changed; `--sudo` runs it as root",
+        return Err(failure.hint(match user {
+            User::Root => "check on the host what the command has changed",
+            User::Login => {
+                "check on the host what the command has changed; `--sudo` runs it as root"
+            }
         }));
     }
     Ok(())

@@ -28,6 +28,9 @@ fn is_due(hosts: &Hosts, id: HostId) -> bool {
     let node = facts.and_then(|facts| hosts.cluster.nodes.get(facts.node_id()?));
     node.is_some_and(|node| node.state != NodeState::Down)
         && !baseline::is_broken(&hosts.run, id)
+        && !facts
+            .and_then(|facts| facts.node_id())
+            .is_some_and(|it| hosts.cluster.stays_drained(it))
         && !changes(&UpgradeMcr, Stack::Mcr, hosts, id)
         && !changes(&RestartMcr, Stack::Swarm, hosts, id)
         && !changes(&UpgradeMkeOnWorkers, Stack::Mke, hosts, id)

@@ -53,7 +53,10 @@ fn steps(hosts: &Hosts, id: HostId, facts: &Facts) -> Vec<Step<NodeStep<ReplaceE
     let back = |why| NodeStep::returning(id, why);
     let Some(from) = outdated(run, id, facts) else {
         // A restart with corrected settings may follow, and is then the repair of a broken host.
-        let is_due = is_marked && !baseline::is_broken(run, id);
+        let is_held = facts
+            .node_id()
+            .is_some_and(|node| hosts.cluster.stays_drained(node));
+        let is_due = is_marked && !is_held && !baseline::is_broken(run, id);
         let back = is_due.then(|| back("an upgrade was interrupted"));
         return back.into_iter().collect();
     };

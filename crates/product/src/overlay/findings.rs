@@ -18,7 +18,7 @@ pub(crate) fn data_path_port(hosts: &Hosts) -> u16 {
 }
 
 impl Fault {
-    /// Returns the fault as a warning. The message of a single node does not name it.
+    /// Returns the fault as an error. The message of a single node does not name it.
     pub(crate) fn finding(&self, run: &Run, port: u16) -> Finding {
         let firewall = || {
             format!(
@@ -35,17 +35,17 @@ impl Fault {
         };
         let check = CheckId::OverlayNetwork;
         match self {
-            Self::NoIngress(host) => check.warning(
+            Self::NoIngress(host) => check.error(
                 *host,
                 "the node has no address in the ingress network",
                 module("vxlan"),
             ),
-            Self::Isolated(host) => check.warning(
+            Self::Isolated(host) => check.error(
                 *host,
                 "the node does not reach other nodes through the overlay network",
                 firewall(),
             ),
-            Self::Severed(links) => check.warning(
+            Self::Severed(links) => check.error(
                 None,
                 format!(
                     "the overlay network passes no traffic {}",
@@ -53,7 +53,7 @@ impl Fault {
                 ),
                 firewall(),
             ),
-            Self::LosesLargePackets(links) => CheckId::LargePackets.warning(
+            Self::LosesLargePackets(links) => CheckId::LargePackets.error(
                 None,
                 format!(
                     "the overlay network loses large packets {}",
@@ -63,12 +63,12 @@ impl Fault {
                  to `mcrConfig` on all hosts, as in `default-network-opts: {overlay: \
                  {com.docker.network.driver.mtu: \"1400\"}}`",
             ),
-            Self::NoBalancer(host) => check.warning(
+            Self::NoBalancer(host) => check.error(
                 *host,
                 "the node does not serve published ports, because its load balancer is empty",
                 module("ip_vs"),
             ),
-            Self::NoForwarding(host) => check.warning(
+            Self::NoForwarding(host) => check.error(
                 *host,
                 "the node does not serve published ports, because its load balancer has IP \
                  forwarding off",

@@ -8,10 +8,12 @@
 //! | `judge` | the results, and the faults that they show, without I/O |
 //! | `findings` | the message and the hint for each fault |
 //! | `probe` | runs the script on hosts |
-//! | [`survey`] | tests many nodes, for `status`, `check ports` and new nodes |
+//! | [`survey`] | tests many nodes, for `status` and `check ports` |
+//! | `new_nodes` | tests the nodes that a run has added, and drains the dead ones |
 
 pub(crate) mod findings;
 pub(crate) mod judge;
+pub(crate) mod new_nodes;
 pub(crate) mod probe;
 pub mod survey;
 

@@ -1,31 +1,35 @@
 //! Tests many nodes at once, and repeats a failed test before it is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
 use std::time::Duration;
 
+use config::Suggest;
 use configurer::overlay::Ingress;
 use configurer::ports::Port;
 use phase::phases::Severity;
-use phase::{Context, Finding, HostId};
+use phase::{Finding, HostId};
 use rig::{Command, Effect};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::LABEL_NETWORK;
 use super::findings::data_path_port;
-use super::judge::{Fault, Needs, PEERS, Results};
+use super::judge::{Fault, Needs, Results};
 use super::probe::{self, Probes};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::failure::with_stderr;
-use crate::run::{ClusterDomain, Hosts, Job, Run, lock};
+use crate::run::{Hosts, Run, lock};
 use crate::workloads::shortages::{self, NetworkUse};
 
 /// How long a fault must last. The mesh returns several seconds after a node is ready.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The same for nodes that have just joined.
-const PATIENCE_AFTER_JOIN: Duration = Duration::from_secs(20);
+/// How long after the start of an engine the network may need to work again. Gossip repairs itself only
+/// once a minute.
+const WARM_UP: Duration = Duration::from_secs(90);
+
+/// How long the last round of a test may take.
+const LAST_ROUND: Duration = Duration::from_secs(10);
 
 /// Linux refuses only one datagram per second from each sender.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -52,19 +56,19 @@ pub async fn data_path(hosts: &Hosts) -> DataPath {
         suspects(it, &needs)
     })
     .await;
-    let reason = |(host, ingress): (&HostId, &Ingress)| {
-        let reason = match ingress {
-            Ingress::Attached(_) => return None,
-            Ingress::Missing | Ingress::Hidden => "the node has no ingress network".to_owned(),
-            Ingress::Lacks(program) => format!("the host lacks `{program}`"),
-        };
-        Some((*host, reason))
-    };
+    let reason = |(host, ingress): (&HostId, &Ingress)| Some((*host, obstacle(ingress)?));
     let failed = results.unknown.iter();
     let failed = failed.map(|(host, failure)| (*host, with_stderr(failure)));
     let untested = results.ingress.iter().filter_map(reason).chain(failed);
     let faults = results.faults(&needs);
-    let found = findings(hosts, &faults, Severity::Error);
+    let mut found = findings(hosts, &faults);
+    // The port is open, which is all that `check ports` asks.
+    for finding in found
+        .iter_mut()
+        .filter(|it| it.id == CheckId::LargePackets.as_str())
+    {
+        finding.severity = Severity::Warning;
+    }
     DataPath {
         port: Port::udp(data_path_port(hosts)),
         findings: faults.iter().map(Fault::hosts).zip(found).collect(),
@@ -73,93 +77,120 @@ pub async fn data_path(hosts: &Hosts) -> DataPath {
     }
 }
 
-/// Tests all ready nodes, for `status`. `used` is `None` if the services are unknown.
-pub(crate) async fn health(hosts: &Hosts, used: Option<&NetworkUse>) -> Vec<Finding> {
+/// Tests all ready nodes, for `status`. `used` is `None` if the services are unknown. Without a
+/// `deadline`, engines that have just started get the time that their network needs.
+pub(crate) async fn health(
+    hosts: &Hosts,
+    used: Option<&NetworkUse>,
+    deadline: Option<Instant>,
+) -> Vec<Finding> {
     let mut needs = Needs {
         ingress: used.is_some_and(|used| used.has_mesh),
         balancer: used.is_some_and(|used| used.mesh_runs),
         recorded: recorded(hosts),
     };
-    let results = test(&hosts.run, &ready(hosts), PATIENCE, |it| {
-        suspects(it, &needs)
-    })
-    .await;
-    // The last task may have ended during the test.
-    if results.faults(&needs).iter().any(Fault::concerns_balancer) {
-        needs.balancer = shortages::mesh_runs(hosts).await.unwrap_or(true);
-    }
-    let faults = results.faults(&needs);
-    let severity = match used {
-        Some(used) if !faults.is_empty() && !needs_overlay(hosts, used).await => Severity::Warning,
-        _ => Severity::Error,
+    let probes = ready(hosts);
+    let warm_up = |id: &HostId| {
+        let age = hosts[*id].facts.engine.age_seconds;
+        let age = age.and_then(|age| Duration::try_from_secs_f64(age).ok());
+        age.map_or(Duration::ZERO, |age| WARM_UP.saturating_sub(age))
     };
-    let mut found = findings(hosts, &faults, severity);
-    found.extend(results.unknown.iter().map(|(host, failure)| {
-        let hint = "run again; if this persists, check the load of the host";
-        CheckId::OverlayUnknown.warning(*host, with_stderr(failure), hint)
-    }));
+    // A live run restarts one engine after another, and tests each of them itself.
+    let waits = deadline.is_none() && lock::holder(hosts).is_none();
+    let longest = probes.keys().map(warm_up).max().filter(|_| waits);
+    let patience = longest.unwrap_or_default().max(PATIENCE);
+    let suspects = |results: &Results| {
+        let mut all = suspects(results, &needs);
+        let is_early = |id: &HostId| {
+            let ingress = results.ingress.get(id);
+            matches!(ingress, Some(Ingress::Missing | Ingress::Hidden)) && !warm_up(id).is_zero()
+        };
+        all.extend(probes.keys().copied().filter(is_early));
+        all.extend(results.unknown.keys());
+        all
+    };
+    let deadline = deadline.unwrap_or_else(|| Instant::now() + patience + LAST_ROUND);
+    let tested = timeout_at(deadline, test(&hosts.run, &probes, patience, suspects)).await;
+    let mut found = match tested {
+        Ok(results) => {
+            // The last task may have ended during the test.
+            if results.faults(&needs).iter().any(Fault::concerns_balancer) {
+                let runs = timeout_at(deadline, shortages::mesh_runs(hosts)).await;
+                needs.balancer = runs.ok().flatten().unwrap_or(true);
+            }
+            let faults = results.faults(&needs);
+            let mut found = findings(hosts, &faults);
+            found.extend(untested(&results, &faults, &needs));
+            found
+        }
+        Err(_elapsed) => {
+            let message =
+                "the state of the overlay network is unknown: its test has not finished in time";
+            let check = hosts.run.config.command_line(Suggest::CheckPorts);
+            let hint = format!(
+                "if the hosts are only slow, raise `--timeout` of `status`. Otherwise, run `{check}`"
+            );
+            vec![CheckId::OverlayUnknown.error(None, message, hint)]
+        }
+    };
+    if let Some(used) = used
+        && !found.is_empty()
+        && timeout_at(deadline, needs_overlay(hosts, used)).await == Ok(false)
+    {
+        for finding in &mut found {
+            finding.severity = Severity::Warning;
+        }
+    }
     found
 }
 
-/// The ids of the nodes from before the first plan of an `apply`.
-#[derive(Default)]
-struct OldNodes(OnceLock<BTreeSet<String>>);
-
-/// Notes the nodes that [`test_new_nodes`] leaves out.
-pub(crate) fn note_nodes(hosts: &Hosts) {
-    if matches!(hosts.run.inputs.job, Job::Apply(_)) {
-        let nodes = || hosts.cluster.nodes.keys().cloned().collect();
-        hosts.run.cache::<OldNodes>().0.get_or_init(nodes);
+/// Names the nodes that have neither passed the test nor failed it.
+fn untested(results: &Results, faults: &[Fault], needs: &Needs) -> Vec<Finding> {
+    // A single node has no traffic with others.
+    if results.ingress.len() + results.unknown.len() < 2 && !needs.ingress {
+        return Vec::new();
     }
+    let check = CheckId::OverlayUnknown;
+    let has_ingress = results.ingress.values().any(|it| *it != Ingress::Missing);
+    let finding = |(host, ingress): (&HostId, &Ingress)| {
+        let message = format!("the overlay network is untested: {}", obstacle(ingress)?);
+        let hint = match ingress {
+            Ingress::Lacks(program) => format!("install `{program}` on the host"),
+            _ => format!(
+                "see `sudo journalctl -u docker` on the host. If it is meant to have none, pass `--skip-check {check}`"
+            ),
+        };
+        // The operator has removed the ingress network of the swarm.
+        let report = if has_ingress {
+            CheckId::error
+        } else {
+            CheckId::warning
+        };
+        (!faults.contains(&Fault::NoIngress(*host))).then(|| report(check, *host, message, hint))
+    };
+    let failed = results.unknown.iter().map(|(host, failure)| {
+        let hint = "run again; if this persists, check the load of the host";
+        check.error(*host, with_stderr(failure), hint)
+    });
+    results
+        .ingress
+        .iter()
+        .filter_map(finding)
+        .chain(failed)
+        .collect()
 }
 
-/// Warns of the faults of nodes that have joined in this run. Only the facts of their own hosts are
-/// current, since the managers may have listed the nodes before the joins.
-pub(crate) async fn test_new_nodes(cx: &Context<ClusterDomain>, hosts: &Hosts) {
-    let old = cx.run.cache::<OldNodes>();
-    let Some(old) = old.0.get() else {
-        return;
-    };
-    let is_new = |id: &HostId| {
-        let facts = &hosts[*id].facts;
-        facts.is_running_node() && facts.node_id().is_some_and(|node| !old.contains(node))
-    };
-    let new: &BTreeSet<HostId> = &hosts.ids().filter(is_new).collect();
-    if new.is_empty() {
-        return;
-    }
-    // A join must not cost the existing workers a query.
-    let is_peer = |id: &HostId| !new.contains(id) && cx.run.is_manager(*id);
-    let old = ready(hosts).into_iter().filter(|(id, _)| is_peer(id));
-    let mut probes: Probes = old.take(PEERS).collect();
-    let is_new_swarm = probes.is_empty();
-    let command = |id: &HostId| Some((*id, probe::command(&hosts[*id].facts)?));
-    probes.extend(new.iter().filter_map(command));
-    let has_ingress = |results: &Results| is_new_swarm || results.attached().next().is_some();
-    let faults = |results: &Results| {
-        let mut faults = results.faults(&Needs {
-            ingress: has_ingress(results),
-            ..Needs::default()
-        });
-        faults.retain(|fault| !fault.hosts().is_disjoint(new));
-        faults
-    };
-    let suspects = |results: &Results| {
-        // An engine has no namespaces for a moment after it has joined.
-        let is_early = |id: &HostId| results.ingress.get(id) == Some(&Ingress::Hidden);
-        let early = new.iter().copied().filter(is_early);
-        let mut suspects: BTreeSet<_> = faults(results).iter().flat_map(Fault::hosts).collect();
-        suspects.extend(early.filter(|_| has_ingress(results)));
-        suspects
-    };
-    let results = test(&cx.run, &probes, PATIENCE_AFTER_JOIN, suspects).await;
-    for found in findings(hosts, &faults(&results), Severity::Warning) {
-        cx.warn_of(found.id, found.host, found.message, found.hint.as_deref());
+/// Returns why a node cannot take part in a test.
+fn obstacle(ingress: &Ingress) -> Option<String> {
+    match ingress {
+        Ingress::Attached(_) => None,
+        Ingress::Missing | Ingress::Hidden => Some("the node has no ingress network".to_owned()),
+        Ingress::Lacks(program) => Some(format!("the host lacks `{program}`")),
     }
 }
 
 /// Tests all hosts, and then the `suspects` again, at least once and until `patience` has passed.
-async fn test(
+pub(super) async fn test(
     run: &Run,
     probes: &Probes,
     patience: Duration,
@@ -188,7 +219,7 @@ fn suspects(results: &Results, needs: &Needs) -> BTreeSet<HostId> {
 }
 
 /// Returns the ready nodes, except those that a live run is changing.
-fn ready(hosts: &Hosts) -> Probes {
+pub(super) fn ready(hosts: &Hosts) -> Probes {
     let is_live = lock::holder(hosts).is_some();
     let ready = hosts.facts().filter(|(_, facts)| {
         probe::is_ready(hosts, facts) && !(is_live && has_record(hosts, facts))
@@ -208,17 +239,12 @@ fn has_record(hosts: &Hosts, facts: &Facts) -> bool {
     node.is_some_and(|node| node.labels.contains_key(LABEL_NETWORK))
 }
 
-/// Lost large packets are always a warning, and the other faults get `severity`.
-fn findings(hosts: &Hosts, faults: &[Fault], severity: Severity) -> Vec<Finding> {
+fn findings(hosts: &Hosts, faults: &[Fault]) -> Vec<Finding> {
     let port = data_path_port(hosts);
-    let finding = |fault: &Fault| {
-        let mut finding = fault.finding(&hosts.run, port);
-        if !matches!(fault, Fault::LosesLargePackets(_)) {
-            finding.severity = severity;
-        }
-        finding
-    };
-    faults.iter().map(finding).collect()
+    faults
+        .iter()
+        .map(|fault| fault.finding(&hosts.run, port))
+        .collect()
 }
 
 /// Returns whether a service of the operator needs overlay networks, or may need them.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use config::{Role, Stack, Version};
-use phase::{Domain, HostId, HostState, Known, States};
+use phase::{Domain, Failure, HostId, HostState, Known, States};
 use serde::Serialize;
 
 use crate::facts::{
@@ -70,6 +70,9 @@ pub struct Cluster {
     /// The hosts that the run may change, and whose nodes launchpad has drained.
     #[serde(skip)]
     pub drained: BTreeSet<HostId>,
+    /// Why an `apply` must leave these half-changed nodes drained, by their ids.
+    #[serde(skip)]
+    pub(crate) held_back: BTreeMap<String, Failure>,
     #[serde(skip)]
     pub situation: Situation,
     /// The standing of each configured host.
@@ -116,10 +119,14 @@ impl Cluster {
         (version < run.config.mke.as_ref()?.version).then_some(installed)
     }
 
-    /// Returns whether `--only` lets the run change a node.
+    /// Returns whether the run completes what earlier ones have left on a node.
     pub(crate) fn is_selected(&self, node: &str) -> bool {
         let selected = self.selected_nodes.as_ref();
-        selected.is_none_or(|selected| selected.contains(node))
+        selected.is_none_or(|selected| selected.contains(node)) && !self.stays_drained(node)
+    }
+
+    pub(crate) fn stays_drained(&self, node: &str) -> bool {
+        self.held_back.contains_key(node)
     }
 
     pub fn has_swarm(&self) -> bool {
@@ -229,6 +236,7 @@ where
     Cluster {
         standings: run.ids().map(standing).collect(),
         situation,
+        held_back: BTreeMap::new(),
         pending_hooks: labelled(hosts, &nodes, LABEL_PENDING_HOOKS)
             .filter(|id| !run.host_config(*id).hooks.maintenance.after.is_empty())
             .collect(),

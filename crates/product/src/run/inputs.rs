@@ -28,8 +28,6 @@ pub struct RunInputs {
     pub ignored_workloads: Vec<String>,
     /// `--skip-check`. `None` if the command does not have that flag.
     pub skipped_checks: Option<BTreeSet<String>>,
-    /// Whether the run applies a saved plan of a release that did not list risks to workloads.
-    pub plan_predates_risks: bool,
     /// The warnings that did not exist when the saved plan was approved.
     pub newer_warnings: Vec<CheckId>,
     /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
@@ -64,7 +62,6 @@ impl Default for RunInputs {
             forces_drain: false,
             ignored_workloads: Vec::new(),
             skipped_checks: None,
-            plan_predates_risks: false,
             newer_warnings: Vec::new(),
             is_dry_run: false,
             only: None,

@@ -13,12 +13,15 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use phase::lock::{Acquired, LockRecord, LockStore, Renewed, STALE_AFTER, held_failure};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::command::{Command, Effect};
 use rig::retry::Backoff;
 use rig::{CommandError, Output};
 use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout_at};
 
 use crate::facts::{Facts, ObservedLock};
 use crate::run::failure::explain;
@@ -32,9 +35,12 @@ const ACQUIRE: &str = include_str!("scripts/acquire_lock.sh");
 /// Sends a heartbeat. Argument: the run id. Prints `kept` or `lost`.
 const RENEW: &str = include_str!("scripts/renew_lock.sh");
 
-/// Timeout for one manager to renew the lock, including a reconnect. If it expires, the result
-/// depends on the other managers, and the next heartbeat tries again.
+/// How long a heartbeat waits for the other managers, including a reconnect, if one has answered. The
+/// next heartbeat tries them again.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// How long it waits for the first answer. An install can keep the only manager busy.
+const SLOW_RENEW_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout for acquiring the lock on a manager that has just booted.
 const RETAKE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -177,33 +183,40 @@ impl LockStore for HostLocks {
             let command = Command::script(RENEW, Effect::Change)
                 .arg(&record.run_id)
                 .title("renew the run lock")
-                .timeout(Duration::from_secs(10))
+                .timeout(SLOW_RENEW_TIMEOUT)
                 .elevated()
                 .at_once();
-            (
-                host,
-                tokio::time::timeout(RENEW_TIMEOUT, host.run(command)).await,
-            )
+            (host, host.run(command).await)
         });
+        let mut renewals = FuturesUnordered::from_iter(renewals);
+        let started = Instant::now();
         // A restart of one manager's engine or network must not end the run. The lock is lost only
         // if a manager reports the loss, or if no manager responds.
         let mut answered = false;
         let mut trouble = None;
-        for (host, result) in futures_util::future::join_all(renewals).await {
-            let failure = match result {
-                Ok(Ok(output)) if output.stdout_text().trim() == "lost" => {
+        loop {
+            let is_needed = !answered && rebooting.is_empty();
+            let limit = if is_needed {
+                SLOW_RENEW_TIMEOUT
+            } else {
+                RENEW_TIMEOUT
+            };
+            match timeout_at(started + limit, renewals.next()).await {
+                Ok(Some((host, Ok(output)))) if output.stdout_text().trim() == "lost" => {
                     let has_rebooted = self.has_rebooted(host).await;
                     let host = host.name().to_owned();
                     return Ok(Renewed::Gone { host, has_rebooted });
                 }
-                Ok(Ok(_)) => {
-                    answered = true;
-                    continue;
+                Ok(Some((_, Ok(_)))) => answered = true,
+                Ok(Some((host, Err(error)))) => {
+                    trouble = Some(explain(FAILED, &error).on_host(host.name()));
                 }
-                Ok(Err(error)) => explain(FAILED, &error),
-                Err(_elapsed) => Failure::new(FAILED),
-            };
-            trouble = Some(failure.on_host(host.name()));
+                Ok(None) => break,
+                Err(_elapsed) => {
+                    trouble.get_or_insert_with(|| Failure::new(FAILED));
+                    break;
+                }
+            }
         }
         // The manager that reboots may be the bastion of the others. No step starts meanwhile.
         match trouble {

@@ -1,6 +1,7 @@
 //! The effective settings of a run, derived from the configuration and the command line.
 
 pub(crate) mod node_network;
+pub(crate) mod overlay_mtu;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -125,6 +126,10 @@ impl Run {
         // Other engines get no defaults, which would restart those that launchpad has not installed.
         if facts.system.selinux_enforcing && self.has(Stack::Mcr) {
             wanted.entry(SELINUX).or_insert(Value::Bool(true));
+        }
+        if !wanted.contains_key(overlay_mtu::NETWORK_OPTIONS) {
+            let setting = overlay_mtu::default_for(self, facts);
+            wanted.extend(setting.map(|it| (overlay_mtu::NETWORK_OPTIONS.to_owned(), it)));
         }
         // Writing the default into the file of an existing engine would restart it for nothing.
         let text = facts.files.texts.daemon_json.as_deref().unwrap_or_default();

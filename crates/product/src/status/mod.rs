@@ -12,8 +12,8 @@
 //! | `nodes` | what the managers say about the nodes |
 //! | `products` | MKE and MSR |
 //! | `etcd`, `license` | alarms, members and size; expiry |
-//! | `services` | services that lack replicas |
-//! | `other_run` | a run that holds the lock |
+//! | `services` | services that are dead, or lack replicas |
+//! | `other_run` | what a run that holds the lock explains |
 //! | `unknown` | why something is unknown |
 //! | `groups` | how many managers and replicas may fail |
 //! | `versions`, `certificates`, `backups` | version skew, expiry, the age of the last backup |
@@ -98,7 +98,7 @@ impl Status {
     /// Judges the answers of the hosts at `now`, in seconds since the Unix epoch.
     pub fn of(survey: &Survey, now: i64) -> Self {
         let hosts = &survey.hosts;
-        let mut problems = Problems::new(&hosts.run);
+        let mut problems = Problems::new(hosts);
         // A broken network explains an unfinished run, and the screen shows only the first problems.
         let is_fault = |found: &Finding| found.id != CheckId::OverlayUnknown.as_str();
         let (faults, untested): (Vec<_>, _) = survey.overlay.iter().cloned().partition(is_fault);
@@ -123,7 +123,7 @@ impl Status {
             problems.extend(ended.into_iter().map(unsupported_release));
         }
         if let Some(finding) = diagnosis::veto(hosts) {
-            problems = Problems::new(&hosts.run);
+            problems = Problems::new(hosts);
             problems.push(finding);
             problems.extend(diagnosis::hosts::apart_from_cluster(hosts));
         }

@@ -12,7 +12,7 @@ use crate::check_id::CheckId;
 use crate::diagnosis::hint::{contact_hint, exec_hint, lost_hint, run_hint};
 use crate::drain::STAYS_DRAINED;
 use crate::facts::{Availability, LABEL_DRAINED, Node, NodeState, Reachability};
-use crate::maintenance::roll::findings::has_failed_command;
+use crate::maintenance::agenda::half_changed;
 use crate::mke::api::nodes::Readiness;
 use crate::run::Hosts;
 use crate::run::standing::Standing;
@@ -187,7 +187,7 @@ fn state(
         };
         let hint = if survey.overlay.iter().any(is_own) {
             STAYS_DRAINED.to_owned()
-        } else if has_failed_command(node) {
+        } else if owner.is_some_and(|id| half_changed::all(hosts).contains_key(&id)) {
             "it returns to service when a `roll` or `patch` succeeds there".to_owned()
         } else {
             run_hint(run, Suggest::Plan)

@@ -4,8 +4,9 @@ use phase::Finding;
 use phase::phases::Severity;
 use serde::Serialize;
 
+use super::other_run::LiveRun;
 use crate::check_id::CheckId;
-use crate::run::Run;
+use crate::run::{Hosts, Run};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -25,17 +26,32 @@ pub struct Problem {
     pub message: String,
     /// The next step. A command in it names only the first host.
     pub hint: String,
+    /// Whether a live run explains it.
+    #[serde(skip)]
+    pub is_passing: bool,
 }
 
 pub(super) struct Problems<'r> {
     run: &'r Run,
+    live: LiveRun,
     all: Vec<Problem>,
 }
 
+impl Problem {
+    /// Returns whether it only says that a test has no result.
+    pub fn is_unknown(&self) -> bool {
+        let untested = [CheckId::OverlayUnknown, CheckId::WorkloadsUnknown];
+        untested.iter().any(|check| check.as_str() == self.id)
+    }
+}
+
 impl<'r> Problems<'r> {
-    pub(super) fn new(run: &'r Run) -> Self {
-        let all = Vec::new();
-        Self { run, all }
+    pub(super) fn new(hosts: &'r Hosts) -> Self {
+        Self {
+            run: &hosts.run,
+            live: LiveRun::of(hosts),
+            all: Vec::new(),
+        }
     }
 
     pub(super) fn push(&mut self, finding: Finding) {
@@ -53,10 +69,10 @@ impl<'r> Problems<'r> {
         self.all.len()
     }
 
-    /// Moves the problems after the first `known` ones ahead of the earliest known one with this id.
-    pub(super) fn move_ahead_of(&mut self, id: CheckId, known: usize) {
+    /// Moves the problems after the first `known` ones ahead of the earliest known one with such an id.
+    pub(super) fn move_ahead_of(&mut self, ids: &[CheckId], known: usize) {
         let mut earlier = self.all.iter().take(known);
-        if let Some(first) = earlier.position(|one| one.id == id.as_str()) {
+        if let Some(first) = earlier.position(|one| ids.iter().any(|id| one.id == id.as_str())) {
             self.all[first..].rotate_left(known - first);
         }
     }
@@ -73,13 +89,18 @@ impl<'r> Problems<'r> {
         if finding.id == CheckId::HostLost.as_str() && name.is_some_and(|name| self.is_lost(name)) {
             return;
         }
-        let level = if finding.severity == Severity::Error && !self.is_overridden(&finding) {
+        let is_passing =
+            finding.id == CheckId::OtherRun.as_str() || self.live.explains(name, finding.id);
+        let is_error = finding.severity == Severity::Error && !is_passing;
+        let level = if is_error && !self.is_overridden(&finding) {
             Level::Error
         } else {
             Level::Warning
         };
         let hint = finding.hint.unwrap_or_default();
-        let is_equal = |one: &Problem| one.level == level && one.message == finding.message;
+        let is_equal = |one: &Problem| {
+            (one.level, one.is_passing) == (level, is_passing) && one.message == finding.message
+        };
         let index = self.all.iter().position(is_equal).unwrap_or_else(|| {
             self.all.push(Problem {
                 level,
@@ -87,6 +108,7 @@ impl<'r> Problems<'r> {
                 hosts: Vec::new(),
                 message: finding.message,
                 hint,
+                is_passing,
             });
             self.all.len() - 1
         });

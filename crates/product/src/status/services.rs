@@ -1,5 +1,5 @@
-//! Warns of services that lack replicas, are paused or are in doubt, and of unfinished downtimes.
-//! They do not make the cluster itself unhealthy.
+//! Reports dead services and missing mounts. Warns of services that lack some replicas, are paused or are
+//! in doubt, and of unfinished downtimes.
 
 use config::Suggest;
 
@@ -9,6 +9,7 @@ use crate::check_id::CheckId;
 use crate::facts::LABEL_MOUNTS;
 use crate::run::{Hosts, lock};
 use crate::swarm::unlisted_nodes::host_of;
+use crate::workloads::outages::Outage;
 use crate::workloads::shortages::{Lacking, Pinned, Unfinished};
 use crate::workloads::text::list;
 
@@ -20,7 +21,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
     find_problems(survey, problems);
     // The advice to resume a roll must not push the services that it has broken off the screen.
     if has_failures(survey) {
-        problems.move_ahead_of(CheckId::UnfinishedRoll, known);
+        problems.move_ahead_of(&[CheckId::FailedCommand, CheckId::UnfinishedRoll], known);
     }
 }
 
@@ -32,7 +33,7 @@ fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
         Some(Err(failure)) => {
             let message = format!("the state of the services is unknown: {failure}");
             let hint = "see `docker service ls` on a manager";
-            return problems.push(CheckId::WorkloadsUnknown.warning(None, message, hint));
+            return problems.push(CheckId::WorkloadsUnknown.error(None, message, hint));
         }
     };
     for Unfinished {
@@ -79,15 +80,22 @@ fn has_failures(survey: &Survey) -> bool {
 }
 
 fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
-    let services = services.iter().filter(|service| service.lacks_replicas());
-    let mut services: Vec<_> = services.collect();
-    if !services.is_empty() {
+    let counts = |outage| {
+        let mut found = Vec::from_iter(services.iter().filter(|it| it.outage == Some(outage)));
         // The list is truncated, so the services without any replica come first.
-        services.sort_by_key(|service| service.running > 0);
-        let counts = services
-            .iter()
-            .map(|service| format!("{} ({}/{})", service.name, service.running, service.wanted));
-        let message = format!("services lack replicas: {}", list(counts, ", "));
+        found.sort_by_key(|service| service.running > 0);
+        let count = |it: &&Lacking| format!("{} ({}/{})", it.name, it.running, it.wanted);
+        (!found.is_empty()).then(|| list(found.iter().map(count), ", "))
+    };
+    if let Some(dead) = counts(Outage::Dead) {
+        let message = format!("services have no ready replica: {dead}");
+        let hint = format!(
+            "{HINT}. To accept an outage, list the service in `spec.update.ignoreWorkloads`"
+        );
+        problems.push(CheckId::MissingReplicas.error(None, message, hint));
+    }
+    if let Some(others) = counts(Outage::Tolerated) {
+        let message = format!("services lack replicas: {others}");
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
     }
 }
@@ -147,12 +155,12 @@ impl Survey {
         let found = self.services.iter().flatten();
         let lacking = found.flat_map(|found| &found.lacking);
         lacking
-            .filter(|service| service.running == 0 && service.lacks_replicas())
+            .filter(|it| it.running == 0 && it.outage.is_some_and(|it| it != Outage::Ordinary))
             .count()
     }
 }
 
-/// Warns of the nodes whose file systems no run has seen since their reboot. Their replicas look healthy.
+/// Reports the nodes whose file systems no run has seen since their reboot. Their replicas look healthy.
 fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
     for node in survey.hosts.cluster.nodes.values() {
         if let Some(label) = node.labels.get(LABEL_MOUNTS) {
@@ -168,7 +176,7 @@ fn missing_mounts(survey: &Survey, problems: &mut Problems<'_>) {
             );
             problems.add(
                 Some(host_name(&survey.hosts, &node.hostname)),
-                CheckId::MissingMount.warning(None, message, hint),
+                CheckId::MissingMount.error(None, message, hint),
             );
         }
     }

@@ -16,8 +16,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
-use crate::check_id::CheckId;
-use crate::diagnosis::hint::{TOO_LATE, run_hint, slow_hint};
+use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
 use crate::facts::etcd::Reading;
@@ -35,6 +34,9 @@ use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
 use crate::tool::names::MKE_ETCD;
 use crate::workloads::shortages::{self, Listing, Shortages, Unfinished};
+
+/// The time limit without `--timeout`. The test of the overlay network may take longer.
+const DEFAULT_LIMIT: Duration = Duration::from_secs(15);
 
 /// Keeps the deadline within the range of the clock.
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
@@ -98,8 +100,9 @@ impl Survey {
     }
 }
 
-/// Connects to all hosts, asks them, and closes the connections, all within `limit`.
-pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) -> Survey {
+/// Connects to all hosts, asks them, and closes the connections, all within the `chosen` limit.
+pub async fn survey(run: Arc<Run>, mut connecting: Connecting, chosen: Option<Duration>) -> Survey {
+    let limit = chosen.unwrap_or(DEFAULT_LIMIT);
     // Of 15 s: 3 s to retry refused connections, 5 s for each query of an engine, 13 s for all
     // answers of a host, 1 s more for the managers that were not asked and the overlay network, and
     // 1 s to close.
@@ -152,12 +155,9 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
     let listing = asking
         .current_services(&hosts, asking.deadline + second)
         .await;
-    let overlay = test_overlay(
-        &hosts,
-        listing.iter().flatten().next(),
-        asking.deadline + second,
-    )
-    .await;
+    let used = listing.iter().flatten().next().map(Listing::network_use);
+    let deadline = chosen.map(|_| asking.deadline + second);
+    let overlay = overlay::survey::health(&hosts, used.as_ref(), deadline).await;
     let services = listing.map(|read| Ok(shortages::judge(read?, &hosts)));
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
@@ -169,16 +169,6 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, limit: Duration) 
         services,
         overlay,
     }
-}
-
-async fn test_overlay(hosts: &Hosts, listing: Option<&Listing>, deadline: Instant) -> Vec<Finding> {
-    let used = listing.map(Listing::network_use);
-    let tested = timeout_at(deadline, overlay::survey::health(hosts, used.as_ref()));
-    tested.await.unwrap_or_else(|_elapsed| {
-        let message = format!("the state of the overlay network is unknown: {TOO_LATE}");
-        let hint = slow_hint(&run_hint(&hosts.run, Suggest::CheckPorts));
-        vec![CheckId::OverlayUnknown.warning(None, message, hint)]
-    })
 }
 
 /// What the connection to each host goes through.

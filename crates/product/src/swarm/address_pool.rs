@@ -1,7 +1,7 @@
 //! Keeps the networks of a new swarm away from the hosts and their bridges. A container cannot reach a
 //! machine whose address is inside one of its networks, and the pool cannot be changed later.
 
-use config::{Network, Stack};
+use config::{Config, Network, Stack};
 use phase::Finding;
 use serde::Serialize;
 
@@ -22,18 +22,18 @@ const FIRST_NETWORKS: u32 = 16;
 pub(super) enum Policy {
     /// The flags name the pool.
     Configured,
-    /// Saved plans and rebuilt clusters of MKE keep the pool that earlier releases gave them.
-    AvoidPods,
+    /// With MKE, the swarm is created while other hosts still install, so only their addresses count.
+    AvoidPodsAndAddresses,
     /// This needs the facts of all hosts.
     AvoidHosts,
 }
 
 impl Policy {
     pub(super) fn of(run: &Run) -> Self {
-        if run.has(Stack::Mke) {
-            Self::AvoidPods
-        } else if run.config.has_address_pool() {
+        if run.config.has_address_pool() {
             Self::Configured
+        } else if run.has(Stack::Mke) {
+            Self::AvoidPodsAndAddresses
         } else {
             Self::AvoidHosts
         }
@@ -55,27 +55,35 @@ pub(super) fn chosen(hosts: &Hosts) -> Option<Pool> {
     let config = &hosts.run.config;
     match Policy::of(&hosts.run) {
         Policy::Configured => None,
-        Policy::AvoidPods => Some(Pool {
-            network: config.non_overlapping_pool(&hosts.cluster.addresses)?,
-            avoided: "the network of pods",
-        }),
-        Policy::AvoidHosts => Some(Pool {
-            network: beside_hosts(hosts)?,
-            avoided: "the networks of the hosts",
-        }),
+        Policy::AvoidPodsAndAddresses => {
+            let addresses = &hosts.cluster.addresses;
+            let beside_pods = config.non_overlapping_pool(addresses).map(|network| Pool {
+                network,
+                avoided: "the network of pods",
+            });
+            let taken = addresses.iter().copied().map(Network::host).collect();
+            beside_pods.or_else(|| beside_hosts(config, [taken]))
+        }
+        Policy::AvoidHosts => beside_hosts(config, candidates_to_avoid(&networks::used(hosts))),
     }
 }
 
-fn beside_hosts(hosts: &Hosts) -> Option<String> {
-    let config = &hosts.run.config;
+/// Returns a pool that avoids the first of the `candidates` for which there is one.
+fn beside_hosts(
+    config: &Config,
+    candidates: impl IntoIterator<Item = Vec<Network>>,
+) -> Option<Pool> {
     let default = config.first_swarm_networks(None, FREE_NETWORKS);
-    for taken in candidates_to_avoid(&networks::used(hosts)) {
+    for taken in candidates {
         let is_taken = |own: &Network| taken.iter().any(|one| one.overlaps(*own));
         if !default.iter().any(is_taken) {
             return None;
         }
-        if let Some(pool) = config.free_pool(&taken) {
-            return Some(pool);
+        if let Some(network) = config.free_pool(&taken) {
+            return Some(Pool {
+                network,
+                avoided: "the networks of the hosts",
+            });
         }
     }
     None

@@ -3,15 +3,12 @@
 use std::net::IpAddr;
 
 use phase::{Finding, HostId};
-use serde_json::Value;
 
 use crate::check_id::CheckId;
-use crate::facts::{EngineState, Facts, SwarmState};
+use crate::facts::Facts;
 use crate::run::Hosts;
 use crate::run::settings::node_network;
-
-const NETWORK_OPTIONS: &str = "default-network-opts";
-const MTU_OPTION: &str = "com.docker.network.driver.mtu";
+use crate::run::settings::overlay_mtu::{self, FIRST_ENGINE, MTU_OPTION, NETWORK_OPTIONS};
 
 /// Refuses a DNS name in `swarmAddress`. The engine accepts only an address or an interface.
 pub(crate) fn named_addresses(hosts: &Hosts) -> Vec<Finding> {
@@ -63,27 +60,20 @@ pub(crate) fn doubtful_address(hosts: &Hosts) -> Option<Finding> {
     Some(CheckId::SwarmAddress.warning(None, message, hint))
 }
 
-/// Warns if overlay networks would send packets that the interface of a node cannot carry. They
-/// assume 1500 bytes, whatever the interface or the engine's `mtu` says.
+/// Warns if overlay networks would send packets that the interface of a node cannot carry: launchpad lowers
+/// the MTU neither of existing nodes, nor of old engines.
 pub(crate) fn small_mtu(hosts: &Hosts) -> Option<Finding> {
     let run = &hosts.run;
     joining(hosts).next()?;
-    let limit = |(id, facts): (HostId, &Facts)| {
-        let network = &facts.network;
-        let address = facts.swarm.address;
-        let address = address.or_else(|| run.advertise_address(id, facts).parse().ok());
-        let mut own = network.addresses.iter();
-        let own = own.find(|own| Some(own.address) == address);
-        // `swarmAddress` can belong to a router.
-        let interface = own.map(|own| &own.interface);
-        let interface = interface.or(network.private_interface.as_ref())?;
-        Some((*network.small_mtus.get(interface)?, id, interface.clone()))
+    let (mtu, id, interface) = overlay_mtu::smallest(run)?;
+    let is_lowered = |(id, facts)| {
+        let planned = run.daemon_json(id, facts).remove(NETWORK_OPTIONS);
+        let setting = planned.or_else(|| overlay_mtu::present(facts));
+        setting
+            .and_then(|it| overlay_mtu::mtu_of(&it))
+            .is_some_and(|set| set <= mtu)
     };
-    let (mtu, id, interface) = hosts.facts().filter_map(limit).min()?;
-    // The setting acts only on the node that has it.
-    let is_lowered = |(id, facts)| overlay_mtu(hosts, id, facts).is_some_and(|set| set <= mtu);
-    let mut commands = run.config.mcr.swarm_update_commands.iter();
-    if hosts.facts().all(is_lowered) || commands.any(|command| command.contains(MTU_OPTION)) {
+    if hosts.facts().all(is_lowered) || overlay_mtu::is_set_by_command(run) {
         return None;
     }
     Some(CheckId::SmallMtu.warning(
@@ -95,30 +85,13 @@ pub(crate) fn small_mtu(hosts: &Hosts) -> Option<Finding> {
         ),
         format!(
             "add `{NETWORK_OPTIONS}: {{overlay: {{{MTU_OPTION}: \"{mtu}\"}}}}` to \
-             `spec.hostDefaults.all.mcrConfig`. That needs engine 24 or newer"
+             `spec.hostDefaults.all.mcrConfig`. That needs engine {FIRST_ENGINE} or newer"
         ),
     ))
 }
 
-/// Returns the MTU that the engine of a host will assume for overlay networks, if it is set.
-fn overlay_mtu(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<u32> {
-    let present = || {
-        let text = facts.files.texts.daemon_json.as_ref()?;
-        serde_json::from_str::<Value>(text)
-            .ok()?
-            .get(NETWORK_OPTIONS)
-            .cloned()
-    };
-    let configured = hosts.run.host_config(id).mcr_config.get(NETWORK_OPTIONS);
-    let options = configured.cloned().or_else(present)?;
-    options["overlay"][MTU_OPTION].as_str()?.parse().ok()
-}
-
 /// Returns the hosts that the run adds to the swarm, or on which it creates one.
 fn joining(hosts: &Hosts) -> impl Iterator<Item = (HostId, &Facts)> {
-    hosts.facts().filter(|(id, facts)| {
-        let is_outside =
-            facts.swarm.state == SwarmState::Inactive || facts.engine.state == EngineState::Absent;
-        is_outside && hosts.run.may_change(*id)
-    })
+    let all = hosts.facts();
+    all.filter(|(id, facts)| overlay_mtu::is_outside(facts) && hosts.run.may_change(*id))
 }

@@ -1,7 +1,7 @@
 //! Updates swarm nodes. Concurrent updates are sent to the leader in one batch, because starting
 //! `docker` for each of 30 nodes takes half a minute on a busy manager.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::mem;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -261,7 +261,7 @@ impl NodeQueue {
             let (updates, mut answers) = prepare(leader, batch).await?;
             answers.extend(write_in_turn(leader, &updates).await?);
             for Job { node, .. } in batch {
-                results.insert(node.clone(), take_answer(&mut answers, node));
+                results.insert(node.clone(), answer_for(&answers, node));
             }
         }
         Ok(results)
@@ -277,10 +277,10 @@ async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
     if jobs.is_empty() {
         return;
     }
-    let mut results = update(leader, &jobs).await;
+    let results = update(leader, &jobs).await;
     for job in jobs {
-        let result = match &mut results {
-            Ok(results) => take_answer(results, &job.node),
+        let result = match &results {
+            Ok(results) => answer_for(results, &job.node),
             Err(failure) => Err(failure.clone()),
         };
         // The receiver is gone if its step was interrupted.
@@ -288,8 +288,8 @@ async fn send(leader: &LinuxHost, jobs: Vec<Job>) {
     }
 }
 
-fn take_answer(results: &mut Results, node: &str) -> Result<(), Failure> {
-    let answer = results.remove(node);
+fn answer_for(results: &Results, node: &str) -> Result<(), Failure> {
+    let answer = results.get(node).cloned();
     answer.unwrap_or_else(|| Err(refused("it ended without an answer")))
 }
 
@@ -394,16 +394,24 @@ async fn prepare(leader: &LinuxHost, jobs: &[Job]) -> Result<(Vec<Update>, Resul
 }
 
 /// Returns an update for each changed node, and the results for nodes that are already up to date
-/// or could not be read.
+/// or could not be read. Several jobs for one node become one update, because a second one would conflict.
 fn requests(jobs: &[Job], read: &str) -> (Vec<Update>, Results) {
     let mut updates = Vec::new();
     let mut results = Results::new();
+    let mut seen = BTreeSet::new();
     for (job, line) in jobs.iter().zip(read.lines()) {
+        if !seen.insert(&job.node) {
+            continue;
+        }
         let Ok(mut node) = serde_json::from_str::<Node>(line) else {
             results.insert(job.node.clone(), Err(refused(line)));
             continue;
         };
-        if !job.change.apply(&mut node.spec) {
+        let mut is_changed = false;
+        for own in jobs.iter().filter(|other| other.node == job.node) {
+            is_changed |= own.change.apply(&mut node.spec);
+        }
+        if !is_changed {
             results.insert(job.node.clone(), Ok(()));
             continue;
         }

@@ -40,6 +40,7 @@
 //! | `stops` | gives tasks their grace periods, and starts what no restart policy brings back |
 //! | `bystanders` | notices a service that dies on another node |
 //! | `forecast` | the outages and risks in the plan |
+//! | `outages` | tells a dead service from one that is being deployed |
 //! | `shortages` | what `status` needs |
 
 pub(crate) mod bystanders;
@@ -50,6 +51,7 @@ pub(crate) mod forecast;
 mod ids;
 mod model;
 mod node_record;
+pub(crate) mod outages;
 pub(crate) mod read;
 mod service_spec;
 pub(crate) mod shortages;

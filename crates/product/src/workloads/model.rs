@@ -74,6 +74,8 @@ pub(crate) struct Slot {
     pub(crate) pattern: Pattern,
     /// The attempts that have exited or were rejected, as far as the orchestrator keeps them.
     pub(crate) exits: Vec<Exit>,
+    /// How long a slot of a service has had no lasting replica. `None` if that is long or unknown.
+    pub(crate) outage: Option<Duration>,
     /// The number of ended tasks that the swarm keeps, however they have ended.
     pub(crate) predecessors: usize,
     /// Whether it was already down before the first downtime.

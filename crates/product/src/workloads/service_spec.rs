@@ -54,6 +54,8 @@ pub(crate) struct ServiceSpec {
     pub(crate) id: String,
     #[serde(default)]
     pub(crate) version: Version,
+    #[serde(default)]
+    updated_at: String,
     spec: Spec,
     previous_spec: Option<IgnoredAny>,
     #[serde(default)]
@@ -151,6 +153,11 @@ impl ServiceSpec {
     /// Returns the id as `docker service ls` shows it.
     pub(crate) fn short_id(&self) -> &str {
         self.id.get(..SHORT_ID).unwrap_or(&self.id)
+    }
+
+    /// Returns when the service was created or last changed, by the clock of the leader.
+    pub(crate) fn updated_at(&self) -> Option<jiff::Timestamp> {
+        self.updated_at.parse().ok()
     }
 
     pub(crate) fn constraints(&self) -> &[String] {
@@ -456,6 +463,7 @@ mod tests {
             },
             engine_version: String::new(),
             engine_labels: [("disk".to_owned(), "ssd".to_owned())].into(),
+            created_at: None,
         };
         let nodes = Nodes::from([("n1".to_owned(), node)]);
         let constraint = |text| json!({ "Constraints": [text] });

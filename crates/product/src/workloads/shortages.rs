@@ -16,6 +16,7 @@ use crate::workloads::decide::shortfall;
 use crate::workloads::decide::verdict::{Seen, Verdict};
 use crate::workloads::ids::{EntryId, NodeId};
 use crate::workloads::model::{Kind, Presence, Slot, Source, Workload};
+use crate::workloads::outages::{self, Excuses, Outage};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
 use crate::workloads::service_spec::{Nodes, ServiceSpec};
 use crate::workloads::wait::state::name_hosts;
@@ -47,14 +48,10 @@ pub(crate) struct Lacking {
     pub(crate) name: String,
     pub(crate) running: usize,
     pub(crate) wanted: usize,
+    /// `None` if it has all its replicas.
+    pub(crate) outage: Option<Outage>,
     /// Whether its update or rollback is paused.
     pub(crate) is_paused: bool,
-}
-
-impl Lacking {
-    pub(crate) fn lacks_replicas(&self) -> bool {
-        self.running < self.wanted
-    }
 }
 
 /// A node with an open record.
@@ -139,20 +136,14 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
     name_hosts(&mut ledger, hosts);
     ledger.drop_needless_doubts(&found.workloads, run);
     let open = ledger.select(|_, _, _| true);
-    let mut lacking = Vec::new();
-    for service in found.workloads.values() {
-        let running = running(service, &found, nodes);
-        let wanted = wanted(service, &ledger, nodes);
-        let is_paused = service.spec.as_deref().is_some_and(ServiceSpec::is_paused);
-        if running < wanted || is_paused {
-            lacking.push(Lacking {
-                name: service.name.clone(),
-                running,
-                wanted,
-                is_paused,
-            });
-        }
-    }
+    let counts = |service: &Workload| {
+        let running = match outages::only_crashes(service, &found) {
+            true => 0,
+            false => running(service, &found, nodes),
+        };
+        (running, wanted(service, &ledger, nodes))
+    };
+    let counts: Vec<_> = found.workloads.values().map(counts).collect();
     ledger.observe(&mut found.workloads, None, Instant::now());
     let evidence = OnlyServices {
         run,
@@ -161,6 +152,24 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
     };
     let findings = ledger.judge(&open, &evidence, Instant::now());
     let unfinished = unfinished(&ledger, &findings, nodes);
+    let recorded = unfinished.iter().flat_map(|node| &node.workloads);
+    let excuses = Excuses::new(hosts, &found, recorded.map(String::as_str));
+    let lacking = |(service, (running, wanted)): (&Workload, (usize, usize))| {
+        let is_paused = service.spec.as_deref().is_some_and(ServiceSpec::is_paused);
+        (running < wanted || is_paused).then(|| Lacking {
+            name: service.name.clone(),
+            running,
+            wanted,
+            outage: (running < wanted).then(|| excuses.judge(service, running, wanted)),
+            is_paused,
+        })
+    };
+    let lacking = found
+        .workloads
+        .values()
+        .zip(counts)
+        .filter_map(lacking)
+        .collect();
     let unproven: Vec<_> = ledger
         .describe_unproven(&found.workloads)
         .into_iter()

@@ -46,6 +46,8 @@ struct Node {
     /// The scheduling state that the administrator intends. `None` if the node was not a working
     /// member at the start of the run.
     wanted: Option<Service>,
+    /// Whether it was drained at the start of the run, after a `roll` or `patch` had begun there.
+    is_half_changed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -90,6 +92,10 @@ impl Availability {
                     Some(_) => IN_SERVICE,
                     None => node.service,
                 };
+                let is_unfinished =
+                    |key: &String| key.ends_with(".failed-command") || key.contains(".roll.");
+                node.is_half_changed =
+                    wanted != node.service && real.labels.keys().any(is_unfinished);
                 let is_member = inventory.was_member(index, id);
                 node.wanted =
                     (is_member && (is_listed || wanted == node.service)).then_some(wanted);
@@ -193,7 +199,12 @@ impl Swarm {
         }
         if !was_unavailable && node.is_unavailable(layout) {
             let nodes = self.nodes.values();
-            let count = nodes.filter(|node| node.is_unavailable(layout)).count();
+            // Like a node that `--only` excludes, a half-changed one that the run leaves alone does not count.
+            let is_left =
+                |node: &&Node| node.is_half_changed && steps.latest_on(node.host).is_none();
+            let count = nodes
+                .filter(|node| node.is_unavailable(layout) && !is_left(node))
+                .count();
             if count > layout.window {
                 let window = layout.window;
                 let what =
@@ -259,6 +270,7 @@ impl Swarm {
                 down: None,
                 service: IN_SERVICE,
                 wanted: None,
+                is_half_changed: false,
             };
             self.nodes.insert(record.node.clone(), node);
         }

@@ -22,11 +22,7 @@ pub(super) async fn conclude(
     arguments: &StatusArguments,
     elapsed: Duration,
 ) -> u8 {
-    let fails = |problem: &&Problem| {
-        let is_skipped = arguments.skip_check.iter().any(|id| id == problem.id);
-        problem.level == Level::Error || arguments.fail_on_warning && !is_skipped
-    };
-    let failing: Vec<&Problem> = status.problems.iter().filter(fails).collect();
+    let failing = failing(status, arguments);
     // The first line may say "healthy", so the exit status needs an explanation.
     if status.healthy && !failing.is_empty() {
         world.say(&refusal(&failing).text());
@@ -39,6 +35,16 @@ pub(super) async fn conclude(
         notify(world, command, &outcome).await;
     }
     outcome.status
+}
+
+/// Returns the problems that make `status` exit with 1.
+pub(super) fn failing<'s>(status: &'s Status, arguments: &StatusArguments) -> Vec<&'s Problem> {
+    let fails = |problem: &&Problem| {
+        let is_accepted =
+            problem.is_passing || arguments.skip_check.iter().any(|id| id == problem.id);
+        problem.level == Level::Error || arguments.fail_on_warning && !is_accepted
+    };
+    status.problems.iter().filter(fails).collect()
 }
 
 fn refusal(warnings: &[&Problem]) -> CliError {

@@ -43,10 +43,10 @@ pub(crate) struct StatusArguments {
     /// [default: `spec.backup.directory`, or ~/.mirantis-launchpad/cluster/NAME/backups]
     #[arg(long, value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
-    /// Time limit for the whole command
-    #[arg(long, value_name = "TIME", default_value = "15s", value_parser = nonzero_duration)]
-    pub(crate) timeout: Duration,
-    /// Exit with 1 on a warning, too, such as a service that lacks replicas
+    /// Time limit for the whole command [default: 15s, and up to 100s more to repeat a failed test of the network]
+    #[arg(long, value_name = "TIME", value_parser = nonzero_duration)]
+    pub(crate) timeout: Option<Duration>,
+    /// Exit with 1 on a warning, too, such as a service that lacks some replicas
     #[arg(long)]
     pub(crate) fail_on_warning: bool,
     /// Turn the errors of this check into warnings, and exempt it from `--fail-on-warning`
@@ -107,9 +107,12 @@ pub(crate) async fn run(world: &mut World, arguments: &StatusArguments) -> Resul
     let style = world.style(&world.stdout);
     let services_down = survey.services_down();
     let verdict = screen::verdict(&status, services_down, style);
+    let is_silent = world.is_quiet && alert::failing(&status, arguments).is_empty();
     world.print(&match arguments.output {
+        OutputFormat::Table if is_silent => String::new(),
         OutputFormat::Table if is_verbose => screen::verbose(&status, verdict, now, style),
-        OutputFormat::Table if arguments.all => {
+        // A mail has no next screen.
+        OutputFormat::Table if arguments.all || world.is_quiet => {
             screen::text(&status, verdict, now, usize::MAX, style)
         }
         OutputFormat::Table => screen::text(&status, verdict, now, screen::ROWS, style),

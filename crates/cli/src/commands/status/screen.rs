@@ -70,7 +70,12 @@ pub(super) fn verdict(status: &Status, services_down: usize, style: Style) -> St
     };
     let levels = [(Level::Error, "error"), (Level::Warning, "warning")];
     let counts: String = levels.into_iter().filter_map(counted).collect();
+    let mut errors = status
+        .problems
+        .iter()
+        .filter(|one| one.level == Level::Error);
     let (tone, verdict) = match (status.healthy, services_down) {
+        (false, _) if errors.all(Problem::is_unknown) => (Tone::Bad, "unknown".to_owned()),
         (false, _) => (Tone::Bad, "not healthy".to_owned()),
         (true, 0) => (Tone::Good, "healthy".to_owned()),
         (true, 1) => (Tone::Warn, "1 service has no replica".to_owned()),

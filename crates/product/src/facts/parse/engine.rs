@@ -347,6 +347,8 @@ fn changed_after_start(file: &Part, times: Option<Times>) -> bool {
 struct ApiNode {
     #[serde(rename = "ID")]
     id: String,
+    #[serde(default)]
+    created_at: String,
     spec: NodeSpec,
     #[serde(default)]
     description: NodeDescription,
@@ -401,6 +403,7 @@ impl From<ApiNode> for Node {
             platform: seen.description.platform,
             engine_version: seen.description.engine.engine_version.unwrap_or_default(),
             engine_labels: seen.description.engine.labels.unwrap_or_default(),
+            created_at: seen.created_at.parse().ok(),
             state: seen.status.state.as_str().into(),
             address: seen.status.addr,
             role: seen.spec.role.as_str().into(),

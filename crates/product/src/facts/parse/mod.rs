@@ -49,6 +49,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
     let part = |name: &str| parts.get(name).cloned().unwrap_or_default();
     let containerd_users = containerd_users(&part("containerd"));
     let has_data = has_engine_data(&part("engine-data"), &containerd_users);
+    let system_places = places(&part("system-places"), &part("system-disks"));
     let places = places(&part("places"), &part("disks"));
     let mut facts = Facts {
         system: System {
@@ -66,6 +67,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
                 .any(|line| line == "container=docker"),
             machine: machine(&part("machine"), places.first()),
             places,
+            system_places,
             containerd_users,
             reboot_signs: part("reboot-signs").good().to_vec(),
             k0s_unit: part("k0s").good().first().cloned(),

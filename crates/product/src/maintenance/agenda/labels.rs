@@ -23,9 +23,6 @@ const PENDING_PREFIX: &str = "com.mirantis.launchpad.roll.";
 /// Label of a node on which a command has started, and was not seen to succeed.
 pub(crate) const LABEL_FAILED: &str = "com.mirantis.launchpad.failed-command";
 
-/// Less than a week, so that a weekly job does not continue the roll of the week before.
-const LIFETIME: SignedDuration = SignedDuration::from_hours(5 * 24);
-
 /// Number of hexadecimal digits of a digest.
 const DIGITS: usize = 8;
 
@@ -48,6 +45,12 @@ pub(crate) struct Pending {
     pub(crate) origin: Origin,
     /// Whether the node is finished only after a reboot.
     pub(crate) reboots: bool,
+    /// Whether the command runs as root.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_elevated: bool,
+    /// When the newest node that the roll knows has joined, in RFC 3339 format.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) newest_node: Option<String>,
     #[serde(flatten)]
     pub(crate) stage: Stage,
 }
@@ -86,11 +89,6 @@ impl Origin {
             self.operator, self.started_at
         )
     }
-
-    fn has_expired(&self, now: Timestamp) -> bool {
-        let started = self.started_at.parse();
-        started.is_ok_and(|started| now.duration_since(started) > LIFETIME)
-    }
 }
 
 /// Returns the label for the command of this run, or `None` if it has none, or if the managers
@@ -108,37 +106,37 @@ pub(crate) fn own_key(hosts: &Hosts) -> Option<String> {
 /// The pending nodes of one roll, by their ids.
 pub(crate) type PendingNodes<'h> = BTreeMap<&'h str, Pending>;
 
-/// The labels of all rolls, by their keys.
-#[derive(Default)]
-pub(crate) struct Rolls<'h> {
-    pub(crate) unfinished: BTreeMap<&'h str, PendingNodes<'h>>,
-    pub(crate) expired: BTreeMap<&'h str, PendingNodes<'h>>,
+/// The unfinished rolls, by their keys.
+pub(crate) type Rolls<'h> = BTreeMap<&'h str, PendingNodes<'h>>;
+
+pub(crate) fn rolls(hosts: &Hosts) -> Rolls<'_> {
+    let nodes = hosts.cluster.nodes.iter();
+    read(nodes.map(|(id, node)| (id.as_str(), &node.labels)))
 }
 
-impl<'h> Rolls<'h> {
-    pub(crate) fn of(hosts: &'h Hosts) -> Self {
-        let nodes = hosts.cluster.nodes.iter();
-        let labels = nodes.map(|(id, node)| (id.as_str(), &node.labels));
-        Self::read(labels, now(&hosts.run))
+fn read<'h>(nodes: impl IntoIterator<Item = (&'h str, &'h Labels)>) -> Rolls<'h> {
+    let mut all = Rolls::new();
+    for (id, labels) in nodes {
+        for (key, pending) in pending_labels(labels) {
+            all.entry(key).or_default().insert(id, pending);
+        }
     }
+    all
+}
 
-    fn read(nodes: impl IntoIterator<Item = (&'h str, &'h Labels)>, now: Timestamp) -> Self {
-        let mut all = BTreeMap::<_, PendingNodes<'_>>::new();
-        for (id, labels) in nodes {
-            for (key, value) in pending_labels(labels) {
-                let pending = serde_json::from_str(value).unwrap_or_default();
-                all.entry(key.as_str()).or_default().insert(id, pending);
-            }
-        }
-        // A roll expires as a whole. Otherwise, its older nodes would pass for finished ones.
-        let (expired, unfinished) = all
-            .into_iter()
-            .partition(|(_, nodes)| nodes.values().all(|node| node.origin.has_expired(now)));
-        Self {
-            unfinished,
-            expired,
-        }
-    }
+/// Returns the progress of each unfinished roll on a node.
+pub(crate) fn pending(node: &Node) -> impl Iterator<Item = Pending> {
+    pending_labels(&node.labels).map(|(_, pending)| pending)
+}
+
+/// Returns whether a node has joined since a roll began. It then lacks a label, but is not finished.
+pub(crate) fn is_newer(node: &Node, roll: &PendingNodes<'_>) -> bool {
+    let known = roll.values().filter_map(|pending| {
+        let newest = pending.newest_node.as_ref();
+        newest.unwrap_or(&pending.origin.started_at).parse().ok()
+    });
+    let both = node.created_at.zip(known.min());
+    both.is_some_and(|(created, known): (Timestamp, Timestamp)| created > known)
 }
 
 /// Returns the run whose command has failed on a node, or whose result there is unknown.
@@ -153,10 +151,16 @@ pub(crate) fn failed_command(node: &Node) -> Option<Origin> {
     is_marked.then(Origin::default)
 }
 
-fn pending_labels(labels: &Labels) -> impl Iterator<Item = (&String, &String)> {
-    labels
+fn pending_labels(labels: &Labels) -> impl Iterator<Item = (&str, Pending)> {
+    let own = labels
         .iter()
-        .filter(|(key, _)| key.starts_with(PENDING_PREFIX))
+        .filter(|(key, _)| key.starts_with(PENDING_PREFIX));
+    own.map(|(key, value)| {
+        (
+            key.as_str(),
+            serde_json::from_str(value).unwrap_or_default(),
+        )
+    })
 }
 
 fn now(run: &Run) -> Timestamp {
@@ -181,31 +185,20 @@ mod tests {
     fn the_stored_format_is_read_and_written_unchanged() {
         let labels = labels(CHANGED);
 
-        let rolls = Rolls::read([("n0", &labels)], "2027-01-04T11:00:00Z".parse().unwrap());
+        let rolls = read([("n0", &labels)]);
 
-        let pending = &rolls.unfinished[KEY]["n0"];
+        let pending = &rolls[KEY]["n0"];
         let boot_id = "b1".to_owned();
         assert_eq!(pending.stage, Stage::Changed { boot_id });
         assert_eq!(serde_json::to_string(pending).unwrap(), CHANGED);
     }
 
     #[test]
-    fn a_roll_expires_five_days_after_its_latest_start() {
-        let first = labels(CHANGED);
-        let later = labels(&CHANGED.replace("01-04", "01-06"));
-        let nodes = [("n0", &first), ("n1", &later)];
-        let read = |now: &str| Rolls::read(nodes, now.parse().unwrap());
-
-        assert_eq!(read("2027-01-11T09:59:59Z").unfinished[KEY].len(), 2);
-        assert_eq!(read("2027-01-11T10:00:01Z").expired[KEY].len(), 2);
-    }
-
-    #[test]
     fn a_damaged_label_does_not_count_as_progress() {
         let labels = labels(r#"{"stage":"chan"#);
 
-        let rolls = Rolls::read([("n0", &labels)], Timestamp::MAX);
+        let rolls = read([("n0", &labels)]);
 
-        assert_eq!(rolls.unfinished[KEY]["n0"].stage, Stage::Labelling);
+        assert_eq!(rolls[KEY]["n0"].stage, Stage::Labelling);
     }
 }

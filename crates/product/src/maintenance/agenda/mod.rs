@@ -6,17 +6,19 @@
 //! | module | contents |
 //! |---|---|
 //! | `labels` | the format of those labels |
+//! | `half_changed` | keeps the hosts out of service that lack their command or reboot |
 //! | [`progress`] | writes the labels during a run |
 
+pub(crate) mod half_changed;
 pub(crate) mod labels;
 pub mod progress;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use configurer::Boot;
 use phase::{Domain as _, FirstPlan, HostId};
 
-use self::labels::{Pending, Rolls, Stage};
+use self::half_changed::has_rebooted;
+use self::labels::{Pending, Stage};
 use crate::baseline;
 use crate::facts::{Availability, Facts, LABEL_DRAINED, LABEL_PAUSED, Node, NodeState};
 use crate::kubernetes::Kubernetes;
@@ -40,6 +42,8 @@ pub(crate) struct Turn {
     /// Whether an earlier run has drained or paused the node, and only a successful turn returns it.
     pub(crate) is_drained: bool,
     pub(crate) is_first: bool,
+    /// Whether the command runs as root: with `--sudo`, or if the roll that is resumed had it.
+    pub(crate) is_elevated: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,16 +73,29 @@ pub(crate) enum Need {
 
 impl Agenda {
     pub fn of(hosts: &Hosts) -> Self {
-        let rolls = Rolls::of(hosts);
-        let own = labels::own_key(hosts).and_then(|key| rolls.unfinished.get(key.as_str()));
+        let (job, rolls) = (hosts.run.roll(), labels::rolls(hosts));
+        let own = labels::own_key(hosts).and_then(|key| rolls.get(key.as_str()));
+        let was_elevated = own.is_some_and(|own| own.values().any(|it| it.is_elevated));
+        let half_changed = half_changed::all(hosts);
         let mut turns = BTreeMap::new();
         for id in hosts.run.ids().filter(|id| hosts.run.may_change(*id)) {
             let listed = node_of(hosts, id).and_then(|id| hosts.cluster.nodes.get_key_value(id));
             let pending = listed.and_then(|(id, _)| own?.get(id.as_str()));
-            let Some(work) = work(hosts, id, listed.is_some(), pending) else {
-                continue;
+            // Without a node there is no record, which does not show that the host is done.
+            let is_known = listed.is_some_and(|(_, node)| {
+                pending.is_some() || !own.is_some_and(|own| labels::is_newer(node, own))
+            });
+            let work = match job.resumes && is_known {
+                true => remaining_work(hosts, id, pending),
+                false => Some(Work::All),
             };
+            let Some(work) = work else { continue };
             let interruption = listed.and_then(|(_, node)| interruption(node, pending));
+            // The reboot of another roll may be missing.
+            let of_other_roll = half_changed
+                .contains_key(&id)
+                .then_some(Interruption::AfterCommand);
+            let interruption = interruption.or(of_other_roll);
             let is_unfinished = interruption.is_some() || baseline::is_broken(&hosts.run, id);
             // `return-nodes` skips a node that is down, and this turn may be its repair.
             let stays = |node: &Node| is_unfinished || node.state != NodeState::Ready;
@@ -95,6 +112,7 @@ impl Agenda {
                 interruption,
                 is_drained: listed.is_some_and(|(_, it)| is_drained(it) && stays(it)),
                 is_first: is_unfinished || need == Need::FirstTurn,
+                is_elevated: job.is_elevated || job.resumes && was_elevated,
             };
             turns.insert(id, turn);
         }
@@ -149,12 +167,8 @@ impl Agenda {
 }
 
 /// Returns `None` if `--resume` skips the host.
-fn work(hosts: &Hosts, id: HostId, is_node: bool, pending: Option<&Pending>) -> Option<Work> {
+fn remaining_work(hosts: &Hosts, id: HostId, pending: Option<&Pending>) -> Option<Work> {
     let job = hosts.run.roll();
-    // Without a node there is no record, which does not show that the host is done.
-    if !job.resumes || !is_node {
-        return Some(Work::All);
-    }
     let Some(pending) = pending else {
         // The host is out of service, and the others must not go down before it is back.
         let has_hooks = hosts.cluster.pending_hooks.contains(&id);
@@ -162,18 +176,11 @@ fn work(hosts: &Hosts, id: HostId, is_node: bool, pending: Option<&Pending>) -> 
     };
     Some(match &pending.stage {
         Stage::Labelling | Stage::Waiting => Work::All,
-        Stage::Changed { boot_id } if job.reboots && !has_rebooted(hosts, id, boot_id) => {
+        Stage::Changed { boot_id } if job.reboots && !has_rebooted(hosts.facts_of(id), boot_id) => {
             Work::Reboot
         }
         Stage::Changed { .. } => Work::Finish,
     })
-}
-
-fn has_rebooted(hosts: &Hosts, id: HostId, earlier: &str) -> bool {
-    let facts = hosts.facts_of(id);
-    let now = facts.and_then(|facts| Boot::parse(&facts.system.boot_id));
-    let both = now.zip(Boot::parse(earlier));
-    both.is_some_and(|(now, earlier)| now.is_after(&earlier))
 }
 
 fn interruption(node: &Node, pending: Option<&Pending>) -> Option<Interruption> {

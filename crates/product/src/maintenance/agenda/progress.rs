@@ -11,7 +11,7 @@ use phase::{AnyStep, Context, Disruption, Failure, HostId, Target};
 use serde::Serialize;
 
 use super::Agenda;
-use super::labels::{self, LABEL_FAILED, Origin, Pending, Rolls, Stage};
+use super::labels::{self, LABEL_FAILED, Origin, Pending, PendingNodes, Rolls, Stage};
 use crate::check_id::CheckId;
 use crate::run::retry::retry_within;
 use crate::run::{ClusterDomain, Hosts, Job, Run};
@@ -76,23 +76,28 @@ impl State {
     fn of(hosts: &Hosts) -> Self {
         let job = hosts.run.roll();
         let agenda = Agenda::of(hosts);
-        let rolls = Rolls::of(hosts);
+        let rolls = labels::rolls(hosts);
         let mut state = Self {
             key: labels::own_key(hosts),
             origin: Origin::of(&hosts.run),
             ..Self::default()
         };
-        let own = state.key.as_deref().and_then(|it| rolls.unfinished.get(it));
+        let own = state.key.as_deref().and_then(|it| rolls.get(it));
+        let resumed = own.filter(|_| job.resumes);
+        let newest_node = newest_node(hosts, &agenda, resumed);
         for (id, turn) in agenda.turns() {
             let earlier = turn.node.as_deref().and_then(|node| own?.get(node));
-            let pending = match earlier {
+            let mut pending = match earlier {
                 Some(earlier) if job.resumes => earlier.clone(),
                 _ => Pending {
                     origin: state.origin.clone(),
                     reboots: job.reboots,
                     stage: Stage::Waiting,
+                    ..Pending::default()
                 },
             };
+            pending.is_elevated = turn.is_elevated;
+            pending.newest_node = newest_node.clone().or(pending.newest_node);
             let unfinished = Unfinished {
                 node: turn.node.clone(),
                 pending,
@@ -103,15 +108,38 @@ impl State {
         if !job.resumes && state.key.is_some() {
             state.start_over(&agenda, &rolls);
         }
+        if let Some(resumed) = resumed {
+            state.update(resumed, newest_node);
+        }
         state
     }
 
-    /// Labels all selected nodes, and removes the labels of expired and replaced rolls.
+    /// Labels the nodes that have joined since a resumed roll began, and tells the other labels of them.
+    fn update(&mut self, resumed: &PendingNodes<'_>, newest_node: Option<String>) {
+        let Some(key) = self.key.clone() else { return };
+        let mut labels = resumed.clone();
+        for pending in labels.values_mut() {
+            pending.newest_node = newest_node.clone().or(pending.newest_node.take());
+        }
+        let own = self.unfinished.values();
+        labels.extend(own.filter_map(|it| Some((it.node.as_deref()?, it.pending.clone()))));
+        labels.retain(|node, pending| resumed.get(node) != Some(pending));
+        let labels: Vec<_> = labels
+            .iter()
+            .map(|(node, it)| (node.to_string(), text(it)))
+            .collect();
+        for (node, label) in labels {
+            self.set(&node, &key, Some(label));
+        }
+    }
+
+    /// Labels all selected nodes, and removes the labels of replaced rolls.
     fn start_over(&mut self, agenda: &Agenda, rolls: &Rolls<'_>) {
         let selected = agenda.nodes();
-        let unfinished = rolls.unfinished.iter();
-        let replaced = unfinished.filter(|(_, nodes)| nodes.keys().all(|id| selected.contains(id)));
-        for (key, nodes) in replaced.chain(&rolls.expired) {
+        let replaced = rolls
+            .iter()
+            .filter(|(_, nodes)| nodes.keys().all(|id| selected.contains(id)));
+        for (key, nodes) in replaced {
             for node in nodes.keys() {
                 self.set(node, key, None);
             }
@@ -175,6 +203,23 @@ impl State {
         }
         self.set(&node, LABEL_FAILED, None);
     }
+}
+
+/// Returns when the newest node has joined, unless a `resumed` roll leaves out a node that it does not know.
+fn newest_node(
+    hosts: &Hosts,
+    agenda: &Agenda,
+    resumed: Option<&PendingNodes<'_>>,
+) -> Option<String> {
+    let (nodes, selected) = (&hosts.cluster.nodes, agenda.nodes());
+    let mut left_out = nodes
+        .iter()
+        .filter(|(id, _)| !selected.contains(id.as_str()));
+    if resumed.is_some_and(|roll| left_out.any(|(_, node)| labels::is_newer(node, roll))) {
+        return None;
+    }
+    let newest = nodes.values().filter_map(|node| node.created_at).max();
+    newest.map(|time| time.to_string())
 }
 
 fn text(value: &impl Serialize) -> String {
@@ -313,9 +358,11 @@ async fn write_batch(run: &Run, manager: HostId, batch: NodeLabels) -> Result<()
     results.into_values().collect()
 }
 
-/// The work that a run has left, after it has begun to change hosts.
+/// The work that a run has left.
 #[derive(Debug, Default)]
 pub struct Remaining {
+    /// Whether the run has begun to change hosts. Otherwise, all other fields are empty.
+    pub has_begun: bool,
     pub hosts: Vec<HostId>,
     /// Whether the labels name these hosts, so that `--resume` continues with them.
     pub is_recorded: bool,
@@ -335,6 +382,7 @@ impl Remaining {
             let outside = state.unfinished.iter();
             let outside = outside.filter(|(_, it)| it.milestone == Some(Milestone::LeftChannel));
             Self {
+                has_begun: true,
                 hosts: state.unfinished.keys().copied().collect(),
                 is_recorded: state.key.is_some()
                     && state.opening.is_none()

@@ -9,12 +9,11 @@ use super::work::{Work, some};
 use crate::check_id::CheckId;
 use crate::engine::{api_clients, removed_options};
 use crate::facts::Facts;
-use crate::maintenance::roll;
 use crate::run::{Hosts, Run};
 
 pub(crate) fn all(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    let mut found = roll::findings::before_patch(hosts);
+    let mut found = Vec::new();
     let selected = || hosts.facts().filter(|(id, _)| run.may_change(*id));
     for (id, facts) in selected() {
         match look::answer(run, id) {

@@ -232,7 +232,7 @@ fn present(
         text.remedy,
     );
     plan.risks.extend(risks);
-    let may_refuse = run.protects_workloads() && !run.inputs.plan_predates_risks;
+    let may_refuse = run.protects_workloads();
     if let Some(title) = title {
         let advice = (!remedy.is_empty()).then(|| format!(" To avoid this, {remedy}."));
         plan.steps[first]

@@ -182,6 +182,7 @@ fn new_node(facts: &Facts, role: NodeRole) -> Node {
         platform: NodePlatform::default(),
         engine_version: String::new(),
         engine_labels: BTreeMap::new(),
+        created_at: None,
     }
 }
 

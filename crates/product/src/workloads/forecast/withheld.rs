@@ -1,4 +1,5 @@
-//! Leaves out the hosts whose turn would take a service away from its data.
+//! Leaves out the hosts whose turn would take a service away from its data, or return a half-changed host
+//! to service.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -51,31 +52,32 @@ pub(crate) async fn find(
     let Some(leader) = hosts.cluster.leader else {
         return Ok(false);
     };
-    if nodes.is_empty() || cx.run.skips(CheckId::LocalVolume) {
+    let mut refusals = half_changed(hosts, plan);
+    nodes.retain(|(node, _)| !hosts.cluster.stays_drained(&node.id));
+    if !nodes.is_empty() && !cx.run.skips(CheckId::LocalVolume) {
+        let found = take_services(cx, leader, hosts, plan).await;
+        for service in found.iter().flat_map(|found| found.workloads.values()) {
+            let Some(tie) = survey::tie(&cx.run, service) else {
+                continue;
+            };
+            let Protection::Impossible(obstacle) = tie.protection else {
+                continue;
+            };
+            let homes = survey::homes(service);
+            for (node, _) in nodes
+                .iter()
+                .filter(|(node, _)| homes.contains(node.id.as_str()))
+            {
+                let refusal = tie.refusal(obstacle, &service.name, &node.hostname);
+                refusals.extend(host_of(hosts, &node.id).map(|host| (host, refusal)));
+            }
+        }
+        with_withheld(&cx.run, |withheld| withheld.services = Some(found));
+    }
+    if refusals.is_empty() {
         return Ok(false);
     }
-    let found = take_services(cx, leader, hosts, plan).await;
-    let mut refusals = BTreeMap::new();
-    for service in found.iter().flat_map(|found| found.workloads.values()) {
-        let Some(tie) = survey::tie(&cx.run, service) else {
-            continue;
-        };
-        let Protection::Impossible(obstacle) = tie.protection else {
-            continue;
-        };
-        let homes = survey::homes(service);
-        for (node, _) in nodes
-            .iter()
-            .filter(|(node, _)| homes.contains(node.id.as_str()))
-        {
-            let refusal = tie.refusal(obstacle, &service.name, &node.hostname);
-            refusals.extend(host_of(hosts, &node.id).map(|host| (host, refusal)));
-        }
-    }
-    with_withheld(&cx.run, |withheld| {
-        withheld.services = Some(found);
-        withheld.hosts.clone_from(&refusals);
-    });
+    with_withheld(&cx.run, |withheld| withheld.hosts.clone_from(&refusals));
 
     let is_left_out = |name: &str| refusals.keys().any(|host| cx.run.name(*host) == name);
     // MKE must not be upgraded on the old engine of a manager.
@@ -85,10 +87,28 @@ pub(crate) async fn find(
     }
     for (host, refusal) in &refusals {
         let message = format!("this host is skipped, because {}", refusal.message);
-        let check = CheckId::LocalVolume.as_str();
+        let check = refusal.id.as_deref().and_then(CheckId::parse);
+        let check = check.unwrap_or(CheckId::LocalVolume).as_str();
         cx.warn_of(check, Some(*host), message, refusal.hint.as_deref());
     }
-    Ok(!refusals.is_empty())
+    Ok(true)
+}
+
+/// Returns the hosts that must stay drained, and that the plan would restart or return to service.
+fn half_changed(hosts: &Hosts, plan: &PlanReport) -> BTreeMap<HostId, Failure> {
+    let refusal = |(node, reason): (&String, &Failure)| {
+        let host = host_of(hosts, node)?;
+        let mut steps = plan
+            .steps
+            .iter()
+            .filter(|step| step.host == hosts.run.name(host));
+        let has_turn = steps.any(|step| step.changes_host() && step.has(Effect::ReturnsToService));
+        let mut stopped = interruptions(hosts, plan).into_iter();
+        let is_stopped =
+            stopped.any(|(other, how)| other.id == *node && how != Interruption::Removal);
+        (has_turn || is_stopped).then(|| (host, reason.clone()))
+    };
+    hosts.cluster.held_back.iter().filter_map(refusal).collect()
 }
 
 /// Fails if the run has left hosts out.

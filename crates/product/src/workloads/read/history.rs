@@ -11,6 +11,9 @@ pub(crate) const CRASHES: usize = 3;
 /// How long ago the first of these crashes may have been.
 const RECENT: Duration = Duration::from_mins(15);
 
+/// A task that fails within this time of its predecessor may never have been ready.
+const SHORT_LIFE: Duration = Duration::from_mins(5);
+
 /// The statuses of a container that has ended with its engine or host: SIGKILL, SIGTERM, power loss.
 const KILLED: [&str; 3] = ["exit (137)", "exit (143)", "exit (255)"];
 
@@ -46,6 +49,24 @@ impl History {
         } else {
             Pattern::Crash
         }
+    }
+
+    /// Returns how long ago the last lasting task has ended. `None` if the history does not reach that far.
+    pub(crate) fn outage(&self) -> Option<Duration> {
+        for (index, task) in self.0.iter().enumerate() {
+            let end = task.age?;
+            let has_lasted = match self.0.get(index + 1) {
+                Some(previous) => previous
+                    .age
+                    .is_none_or(|start| start.saturating_sub(end) > SHORT_LIFE),
+                // The swarm may have removed earlier attempts.
+                None => index < CRASHES,
+            };
+            if has_lasted || !task.has_failed() {
+                return Some(end);
+            }
+        }
+        None
     }
 
     /// Returns the tasks that the swarm has not stopped, and that were not lost with their engine.

@@ -2,7 +2,7 @@
 #
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
-#    `incomplete` to add all specifications, but only the tasks of services that may lack some
+#    `incomplete` to add all specifications, but of more than 200 services, only the tasks of those that may lack some
 set -eu
 detail=$1
 services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
@@ -13,8 +13,10 @@ ids=$(printf '%s\n' "$services" | cut -d ' ' -f 2)
 # shellcheck disable=SC2086 # one word for each id
 [ "$detail" = tasks ] || docker service inspect --format 'rules {{json .}}' $ids
 if [ "$detail" = incomplete ]; then
-  # The counts of a global service omit the tasks that are not replaced.
-  ids=$(printf '%s\n' "$services" | awk '$5 != "job" { split($5, n, "/"); if ($4 == "global" || n[1] != n[2]) print $2 }')
+  # The counts of a global service omit the tasks that are not replaced. Any count includes a task that is about to crash.
+  if [ "$(printf '%s\n' "$ids" | wc -l)" -gt 200 ]; then
+    ids=$(printf '%s\n' "$services" | awk '$5 != "job" { split($5, n, "/"); if ($4 == "global" || n[1] != n[2]) print $2 }')
+  fi
   [ -n "$ids" ] || exit 0
 else
   nodes=$(docker node ls --format 'node {{.ID}} {{.Status}} {{.Availability}} {{.Hostname}}')

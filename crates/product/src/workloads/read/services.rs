@@ -32,7 +32,7 @@ pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
 pub(crate) enum Detail {
     Tasks,
     Specs,
-    /// Like `Specs`, but with the tasks only of the services that may lack replicas.
+    /// Like `Specs`, but in a large swarm, with the tasks only of the services that may lack replicas.
     Incomplete,
 }
 
@@ -162,6 +162,10 @@ impl Services {
             slot.completed = latest.has_completed().then(|| latest.id.clone());
             slot.pattern = history.pattern();
             slot.exits = history.exits();
+            // A node that is down does not report when its task has ended.
+            if latest.state != "Running" {
+                slot.outage = history.outage();
+            }
             slot.predecessors = history.0.len();
             if slot.ready.is_none()
                 && let Some(error) = history.error()
@@ -223,6 +227,7 @@ impl Services {
                     slot.ready = (state == "Running").then(|| id.to_owned());
                     slot.attempt = Some(id.to_owned());
                     slot.age = parse_age(age);
+                    slot.outage = slot.age;
                     slot.is_delayed = desired == "Ready";
                 }
                 if state == "Running" {

@@ -111,6 +111,7 @@ fn workers(count: usize) -> Nodes {
         platform: NodePlatform::default(),
         engine_version: String::new(),
         engine_labels: BTreeMap::new(),
+        created_at: None,
     };
     (1..=count)
         .map(worker)
