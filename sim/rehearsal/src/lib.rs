@@ -37,9 +37,41 @@ pub fn adapt(config: &mut config::Config) {
     // Simulated hosts would keep uploaded archives in memory, so pull from a registry instead.
     for host in &mut config.hosts {
         host.image_dir = None;
+        // Only the real hosts have these files.
+        host.kept_files.clear();
     }
+    separate_hosts(config);
     // Only the vendor's Windows installer is simulated.
     if let Some(channel) = config.mcr.channel_mut() {
         channel.use_default_installer();
+    }
+}
+
+/// Gives each host behind a forwarded port a name of its own. The one with the lowest port keeps the address.
+pub fn separate_hosts(config: &mut config::Config) {
+    let mut lowest = std::collections::BTreeMap::new();
+    for host in &config.hosts {
+        let port = host.connection.port();
+        let first = lowest.entry(host.address().to_owned()).or_insert(port);
+        *first = port.min(*first);
+    }
+    for host in &mut config.hosts {
+        let Some(port) = host
+            .connection
+            .port()
+            .filter(|it| Some(*it) != lowest[host.address()])
+        else {
+            continue;
+        };
+        let name = format!(
+            "port{port}.{}.invalid",
+            host.address().replace(['.', ':'], "-")
+        );
+        match &mut host.connection {
+            config::Endpoint::Ssh(ssh) => ssh.address = name,
+            config::Endpoint::OpenSsh(ssh) => ssh.address = name,
+            config::Endpoint::WinRm(win_rm) => win_rm.address = name,
+            config::Endpoint::Local => {}
+        }
     }
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use config::Stack;
 use config::{Config, Endpoint, Host, Reads, Role, SshEndpoint, Suggest};
 use phase::{Ending, Mode};
-use product::archive::offline_bundle::{BundleWriter, OfflineBundle};
+use product::archive::offline_bundle::{ArchiveKind, BundleWriter, OfflineBundle};
 use product::commands::bundle::collect;
 use product::commands::supported::Purpose;
 use product::run::{Job, RunInputs};
@@ -57,6 +57,12 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     let place = arguments.out.clone();
     let place = place.unwrap_or_else(|| PathBuf::from(format!("{}-bundle.tar", config.name)));
     let output = Destination::open(world, &place)?;
+    let earlier = contents_of(world, &place).await?;
+    // Most differences show before the download.
+    keep_earlier(
+        &place,
+        earlier.iter().find(|it| !is_configured(&config, it)),
+    )?;
     let draft = Arc::new(Mutex::new(BundleWriter::new(output.file()?)));
     let request = Request {
         mode: Mode::Run,
@@ -74,6 +80,8 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
     if finished.report.ending == Ending::Done {
         let contents = draft.lock().await.finish().await;
         let contents = contents.map_err(|error| output.error(error))?;
+        let is_lost = |old: &&ArchiveKind| contents.iter().all(|new| new.supply != **old);
+        keep_earlier(&place, earlier.iter().find(is_lost))?;
         for content in &contents {
             let megabytes = content.size.div_ceil(1_000_000);
             world.inform(&format!("{} ({megabytes} MB)", content.supply));
@@ -81,6 +89,48 @@ pub(crate) async fn run(world: &mut World, arguments: &BundleArguments) -> Resul
         output.commit_and_print(world).await?;
     }
     Ok(exit_status(&finished.report))
+}
+
+/// Returns the contents of the bundle at `path`. A file that is no usable bundle has none.
+async fn contents_of(world: &mut World, path: &Path) -> Result<Vec<ArchiveKind>, CliError> {
+    let path = world.current_dir.join(path);
+    interruptible(world, move || {
+        let bundle = path
+            .is_file()
+            .then(|| OfflineBundle::open(&path).ok())
+            .flatten();
+        bundle
+            .iter()
+            .flat_map(OfflineBundle::supplies)
+            .cloned()
+            .collect()
+    })
+    .await
+}
+
+/// Returns whether a bundle for `config` can have this archive.
+fn is_configured(config: &Config, archive: &ArchiveKind) -> bool {
+    match archive {
+        ArchiveKind::Packages { channel, .. } => {
+            config.mcr.channel().is_some_and(|own| own.name == *channel)
+        }
+        ArchiveKind::Images { version, .. } => {
+            let mke = config.mke.iter().map(|mke| &mke.version);
+            let mut all = mke.chain(config.msr.iter().map(|msr| &msr.version));
+            all.any(|one| one.as_str() == version)
+        }
+    }
+}
+
+/// Refuses to replace a bundle if one of its archives would be `lost`. A rollback may need it.
+fn keep_earlier(path: &Path, lost: Option<&ArchiveKind>) -> Result<(), CliError> {
+    let Some(lost) = lost else { return Ok(()) };
+    let message = format!(
+        "`{}` has other contents, which would be lost: {lost}",
+        path.display()
+    );
+    Err(CliError::Prepare(message)
+        .hint("rename or delete that bundle, or choose another file with `--out`"))
 }
 
 /// Resolves a `--from` target to the host that downloads packages and images. The host does not
@@ -132,6 +182,7 @@ fn collector(config: &Config, index: usize, target: &str) -> Result<Host, CliErr
         labels: Default::default(),
         hooks: Default::default(),
         files: Vec::new(),
+        kept_files: Vec::new(),
         image_dir: None,
         sudodocker: false,
         sudooverride: false,

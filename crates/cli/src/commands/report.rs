@@ -1,7 +1,7 @@
 //! `launchpad report`: writes a single-page HTML report of a run.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read as _};
+use std::io::{self, BufReader, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -12,6 +12,7 @@ use rig::redact::Redactor;
 
 use super::runs::all;
 use crate::error::{self, CliError};
+use crate::input::command_names::{Commands, NamesOnly};
 use crate::input::command_secrets::StoredSecrets;
 use crate::options::Common;
 use crate::output::destination::Destination;
@@ -36,6 +37,9 @@ pub(crate) struct ReportArguments {
     /// Output file, or `-` for standard output [default: `report.html` in the run directory]
     #[arg(long = "out", visible_alias = "output", value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
+    /// Show the arguments and the output of hooks, and of the commands of `exec` and `roll`
+    #[arg(long)]
+    pub(crate) disable_redact: bool,
     #[command(flatten)]
     pub(crate) common: Common,
 }
@@ -44,7 +48,12 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
     let path = find(world, arguments)?;
     world.files.claim(&path);
     let beside = path.with_file_name(NAME);
-    let (page, unread) = interruptible(world, move || page(&path, &Redactor::new())).await??;
+    let detail = if arguments.disable_redact {
+        Detail::Commands
+    } else {
+        Detail::Programs
+    };
+    let (page, unread) = interruptible(world, move || page(&path, detail)).await??;
     if unread > 0 {
         world.say(&format!(
             "warning: the report omits lines that are too long, or are not known events: {unread}"
@@ -58,16 +67,42 @@ pub(crate) async fn run(world: &mut World, arguments: &ReportArguments) -> Resul
     Ok(error::DONE)
 }
 
+/// What a report shows of the operator's commands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    Programs,
+    Commands,
+}
+
 /// Renders the report from an event file. Also returns the number of lines that it omits.
-///
-/// Adds the secrets of the run's own command to `redactor`.
-pub(crate) fn page(path: &Path, redactor: &Redactor) -> Result<(String, u64), CliError> {
+fn page(path: &Path, detail: Detail) -> Result<(String, u64), CliError> {
     let unreadable = |source| unreadable(path, source);
-    let file = File::open(path).map_err(unreadable)?;
+    let mut file = open(path).map_err(unreadable)?;
     if file.metadata().map_err(unreadable)?.len() > MAX_EVENTS_SIZE {
         return Err(too_large(path));
     }
-    page_of(file, path, redactor)
+    let mut commands = Commands::default();
+    if detail == Detail::Programs {
+        events(BufReader::new(&file), |envelope| {
+            commands.learn(&envelope.event)
+        })
+        .map_err(unreadable)?;
+        file.rewind().map_err(unreadable)?;
+    }
+    let filter = (detail == Detail::Programs).then(|| commands.into_filter());
+    page_of(file, path, &Redactor::new(), filter)
+}
+
+/// Opens a file so that it can be read twice. Of a pipe or a device, this copies one byte more than the limit.
+fn open(path: &Path) -> io::Result<File> {
+    let file = File::open(path)?;
+    if file.metadata()?.is_file() {
+        return Ok(file);
+    }
+    let mut copy = tempfile::tempfile()?;
+    io::copy(&mut file.take(MAX_EVENTS_SIZE + 1), &mut copy)?;
+    copy.rewind()?;
+    Ok(copy)
 }
 
 fn too_large(path: &Path) -> CliError {
@@ -84,24 +119,23 @@ fn unreadable(path: &Path, source: io::Error) -> CliError {
     }
 }
 
-/// Like [`page`], with `file` in place of the contents of `path`.
+/// Like [`page`], with `file` in place of the contents of `path`. Adds the secrets of the run's own
+/// command to `redactor`.
 pub(crate) fn page_of(
     file: impl io::Read,
     path: &Path,
     redactor: &Redactor,
+    mut filter: Option<NamesOnly>,
 ) -> Result<(String, u64), CliError> {
-    // Pipes and devices report no size.
-    let mut file = BufReader::new(file).take(MAX_EVENTS_SIZE + 1);
     let mut history = History::default();
     let mut secrets = StoredSecrets::new(redactor.clone());
-    let understood = events(&mut file, |envelope| {
-        secrets.redact(envelope);
-        history.apply(envelope);
+    let understood = events(BufReader::new(file), |envelope| {
+        if filter.as_mut().is_none_or(|filter| filter.keep(envelope)) {
+            secrets.redact(envelope);
+            history.apply(envelope);
+        }
     });
     let understood = understood.map_err(|source| unreadable(path, source))?;
-    if file.limit() == 0 {
-        return Err(too_large(path));
-    }
     if understood.events == 0 {
         return Err(CliError::Usage(format!(
             "`{}` contains no run events",

@@ -131,7 +131,9 @@ fn add_runs(bundle: &SupportBundle, all: &[StoredRun], redactor: &Redactor) {
         let add = |file, text: &str| bundle.add(&member(file), redactor.apply(text).as_bytes());
         add("launchpad.log", &shared.log);
         add("events.jsonl", &shared.events);
-        if let Ok((page, _)) = reports::page_of(shared.events.as_bytes(), &run.events(), redactor) {
+        if let Ok((page, _)) =
+            reports::page_of(shared.events.as_bytes(), &run.events(), redactor, None)
+        {
             add("report.html", &page);
         }
     }

@@ -1,6 +1,6 @@
-//! Reduces the commands of `roll` and of hooks in a stored run to the names of their programs.
+//! Reduces the commands of `exec`, `roll` and hooks in a stored run to the names of their programs.
 //!
-//! A support bundle leaves the site, and no detector knows every way to pass a secret. The output
+//! A support bundle or a report leaves the site, and no detector knows every way to pass a secret. The output
 //! of these commands is omitted, too, because it can repeat their arguments.
 
 use std::cmp::Reverse;
@@ -15,15 +15,22 @@ use super::command_secrets::rolled_command;
 
 /// The operator's commands in one run.
 #[derive(Default)]
-pub(crate) struct Commands(BTreeSet<String>);
+pub(crate) struct Commands {
+    all: BTreeSet<String>,
+    is_exec: bool,
+}
 
 impl Commands {
     pub(crate) fn learn(&mut self, event: &Event) {
         match event {
             Event::Planned { plan } | Event::HopStarted { plan, .. } => {
-                self.0.extend(plan.steps.iter().flat_map(commands_of));
+                self.all.extend(plan.steps.iter().flat_map(commands_of));
             }
-            Event::StepStarted { step } => self.0.extend(commands_of(step)),
+            Event::RunStarted { command, .. } => self.is_exec = command == "exec",
+            Event::CommandStarted { command, .. } if self.is_exec => {
+                self.all.insert(command.clone());
+            }
+            Event::StepStarted { step } => self.all.extend(commands_of(step)),
             _ => {}
         }
     }
@@ -31,7 +38,7 @@ impl Commands {
     /// Returns the filter for the events of the run. Messages may quote a command before the plan
     /// does, so call this after all events have been learned.
     pub(crate) fn into_filter(self) -> NamesOnly {
-        let named = self.0.iter().map(|it| (it.clone(), abbreviated(it)));
+        let named = self.all.iter().map(|it| (it.clone(), abbreviated(it)));
         let mut named: Vec<_> = named.filter(|(command, name)| command != name).collect();
         // One command may be a part of another.
         named.sort_by_key(|(command, _)| Reverse(command.len()));
@@ -45,7 +52,7 @@ impl Commands {
             text
         });
         NamesOnly {
-            commands: self.0,
+            commands: self.all,
             redaction,
             latest: BTreeMap::new(),
         }

@@ -88,6 +88,11 @@ async fn up(world: &mut World, arguments: &FleetUpArguments) -> Result<u8, CliEr
     let (loaded, _) = rehearse::configuration(world, &arguments.cluster).await?;
     configuration::report_warnings(world, &loaded);
     let mut config = loaded.config;
+    rehearsal::separate_hosts(&mut config);
+    config
+        .hosts
+        .iter_mut()
+        .for_each(|host| host.kept_files.clear());
     config.resolve_sources(&world.current_dir);
     let bind = arguments.bind.map_or(Bind::PerHost, Bind::All);
     name_listeners(&mut config, bind);

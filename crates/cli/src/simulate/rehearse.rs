@@ -71,10 +71,13 @@ pub(crate) async fn run(world: &mut World, arguments: &RehearseArguments) -> Res
     // The rehearsed command prints the warnings.
     let (
         Loaded {
-            config, warnings, ..
+            mut config,
+            warnings,
+            ..
         },
         text,
     ) = configuration(world, &arguments.cluster).await?;
+    rehearsal::separate_hosts(&mut config);
     if arguments.bundle.is_some() {
         configuration::require(&config, config::Stack::Mke, "--bundle", "omit it")?;
     }
@@ -273,7 +276,8 @@ async fn start(
         config: Some(path.clone()),
         ..arguments.cluster.clone()
     };
-    let loaded = configuration::load_quietly(world, &cluster, Reads::Everything).await?;
+    let mut loaded = configuration::load_quietly(world, &cluster, Reads::Everything).await?;
+    rehearsal::separate_hosts(&mut loaded.config);
     Ok((Start::Like(path, Box::new(loaded.config)), Vec::new()))
 }
 
