@@ -699,3 +699,40 @@ fn the_plan_says_that_the_default_san_is_an_alias_in_ssh_config() {
     let log = text(&plan.stderr);
     assert!(log.contains("that name is an alias for 127."), "{log}");
 }
+
+#[test]
+fn a_plan_that_removes_the_key_of_its_login_is_refused() {
+    let up = RunningFleet::start(&["--time", "instant"]);
+    let config = std::fs::read_to_string(up.path("launchpad.yaml")).unwrap();
+    let whoami = launchpad(&up.home)
+        .args([
+            "exec",
+            "-c",
+            "sim/launchpad.yaml",
+            "--first",
+            "--",
+            "sh",
+            "-c",
+            "echo $HOME",
+        ])
+        .output()
+        .unwrap();
+    let home = text(&whoami.stdout);
+    let home = home.split_whitespace().last().unwrap();
+    let own = std::fs::read_to_string(up.path("id_ed25519.pub")).unwrap();
+
+    for (keys, status) in [(format!("# {own}"), 1), (format!("no-pty {own}"), 3)] {
+        let entry = format!("{{dst: {home}/.ssh/authorized_keys, data: {keys:?}}}");
+        let defaults = format!("\nspec:\n  hostDefaults: {{all: {{files: [{entry}]}}}}\n");
+        std::fs::write(up.path("keys.yaml"), config.replace("\nspec:\n", &defaults)).unwrap();
+
+        let ran = launchpad(&up.home)
+            .args(["plan", "-c", "sim/keys.yaml", "--skip-check", "clock-skew"])
+            .output()
+            .unwrap();
+
+        let printed = text(&ran.stderr);
+        assert_eq!(ran.status.code(), Some(status), "{printed}");
+        assert_eq!(printed.contains("[login-key]"), status == 1, "{printed}");
+    }
+}

@@ -93,7 +93,7 @@ fn a_rehearsal_that_breaks_an_invariant_fails() {
     // The hook makes the worker leave the swarm, so the run succeeds but does not converge.
     let home = home("\"true\"], after: [\"sudo docker swarm leave\"");
 
-    let (out, error, status) = rehearse(&home, &[]);
+    let (out, error, status) = rehearse(&home, &["--skip-check", "overlay-network"]);
 
     assert_eq!(status, 1, "{out}{error}");
     assert!(out.contains("It would break a safety rule"), "{out}");

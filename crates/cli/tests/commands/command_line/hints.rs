@@ -241,7 +241,7 @@ async fn pasted_hint_renames_the_same_cluster() {
     let ran = site.expect("apply", 0).await;
     site.name = "other";
 
-    let ran = paste(&site, ran, "launchpad plan 'my prod.yaml'", 0).await;
+    let ran = paste(&site, ran, "launchpad plan 'my prod.yaml'", 1).await;
     follow(&site, ran, "apply --rename", "").await;
 
     assert!(!site.expect("plan", 0).await.stderr.contains("--rename"));

@@ -673,3 +673,22 @@ async fn label_that_looks_like_a_template_is_left_unchanged() {
     assert_has(&ran.stderr, "cannot represent the label `rack`");
     assert_empty_plan(&site.fleet, &ran.stdout).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn managed_files_stay_as_they_are() {
+    let mut site = Site::installed(&["m1"], &[]).await;
+    site.hosts
+        .insert("m1", "files: [{dst: /etc/site/token, data: hunter22}]");
+    site.expect("apply", 0).await;
+
+    let file = adopt(&site.fleet, "init --from-cluster lab@10.77.1.1")
+        .await
+        .stdout;
+    let applied = with_file(&site.fleet, &file, "apply").await;
+
+    assert_eq!(applied.status, 0, "{}", applied.stderr);
+    site.on("m1", "grep hunter22 /etc/site/token && rm /etc/site/token")
+        .await;
+    let missing = with_file(&site.fleet, &file, "apply").await;
+    assert!(missing.stderr.contains("[host-file]"), "{}", missing.stderr);
+}

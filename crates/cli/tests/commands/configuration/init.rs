@@ -216,6 +216,7 @@ async fn prompts_for_values_not_given_as_flags() {
     }
     let answers = [
         "",
+        "",
         "three",
         "3.8.9",
         "10.0.0.300",
@@ -235,6 +236,7 @@ async fn prompts_for_values_not_given_as_flags() {
     assert_eq!(
         result.asked,
         [
+            "Kind of cluster (swarm or mke) [mke]: ",
             "Version of MKE [3.9.7]: ",
             "Version of MKE [3.9.7]: ",
             "Hosts (10.0.0.11-10.0.0.15, node[01-05].example.com, or a file) [later]: ",
@@ -472,4 +474,28 @@ async fn says_how_workers_get_pods() {
         text.contains("`--default-node-orchestrator=kubernetes`"),
         "{text}"
     );
+}
+
+#[tokio::test]
+async fn a_swarm_gets_log_rotation_and_protection() {
+    let answers = ["east", "swarm", "10.0.0.1-10.0.0.3", "ops", "", ""];
+
+    let result = init(home(), "init", &answers).await;
+
+    assert_eq!(result.asked.len(), answers.len(), "{:?}", result.asked);
+    let (_, shown) = described(&result.stdout).await;
+    for part in ["kind: swarm", "max-size: 10m", "protect: true"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hosts_behind_one_address_can_be_rehearsed() {
+    let line =
+        "init --kind swarm --user ops --hosts 203.0.113.7:2201,203.0.113.7:2202,203.0.113.7:2203";
+    let text = init(home(), line, &[]).await.stdout;
+
+    let ran = run(&empty_fleet(), &text, "rehearse").await;
+
+    assert_eq!(ran.status, 0, "{}{}", ran.stdout, ran.stderr);
 }

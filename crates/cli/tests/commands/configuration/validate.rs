@@ -161,8 +161,11 @@ async fn client_config_requires_admin_credentials() {
 
 #[tokio::test(start_paused = true)]
 async fn configuration_that_cannot_be_simulated_has_an_error_code() {
-    // Two hosts share one address.
-    let config = CONFIG.replace("10.77.1.11, ", "10.77.1.1, port: 2222, ");
+    // One host would advertise the address of another.
+    let config = CONFIG.replace(
+        "- role: worker\n",
+        "- role: worker\n    swarmAddress: 10.77.1.1\n",
+    );
 
     let ran = run(&empty_fleet(), &config, "rehearse").await;
 

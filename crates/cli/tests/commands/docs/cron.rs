@@ -2,7 +2,6 @@
 //! only their own variables. Any output would be a mail.
 //!
 //! `launchpad` is a script that hands its arguments to the test, which runs them on simulated hosts.
-//! `sleep` does the same, so that it takes simulated time.
 
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -33,7 +32,7 @@ exit "$status"
 // Each job is the line with this text.
 const BACKUP: &str = "launchpad backup";
 const PATCH: &str = "launchpad patch";
-const CHECK: &str = "check.sh";
+const CHECK: &str = "launchpad status";
 
 /// A machine that has been set up as the page says.
 struct Machine<'s> {
@@ -67,12 +66,9 @@ impl<'s> Machine<'s> {
         let passphrase = local(passphrase.unwrap().trim_start_matches("$ "));
         let created = Command::new("sh").args(["-c", &passphrase]).status();
         assert!(created.unwrap().success());
-        std::fs::write(format!("{path}/check.sh"), &blocks(&read(PAGE), "sh")[0]).unwrap();
-        for name in ["launchpad", "sleep"] {
-            let program = format!("{path}/{name}");
-            std::fs::write(&program, STAND_IN).unwrap();
-            std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
-        }
+        let program = format!("{path}/launchpad");
+        std::fs::write(&program, STAND_IN).unwrap();
+        std::fs::set_permissions(program, std::fs::Permissions::from_mode(0o755)).unwrap();
         let mut config = super::snippets::parse(&site.config());
         let settings = local(&blocks(&set_up, "yaml")[0]);
         super::snippets::merge(&mut config, super::snippets::parse(&settings));
@@ -120,20 +116,11 @@ impl<'s> Machine<'s> {
             run_id: Some(self.run_id),
             ..Given::default()
         };
-        let (stdout, stderr, status) = match request.split(' ').collect::<Vec<_>>()[..] {
-            ["sleep", seconds] => {
-                tokio::time::sleep(Duration::from_secs(seconds.parse().unwrap())).await;
-                Default::default()
-            }
-            ref words => {
-                let ran = run_words(&self.site.fleet, &self.config, &words[1..], given);
-                let ran = Box::pin(ran).await;
-                (ran.stdout, ran.stderr, ran.status)
-            }
-        };
-        std::fs::write(self.directory.path().join("stdout"), stdout).unwrap();
-        std::fs::write(self.directory.path().join("stderr"), stderr).unwrap();
-        writeln!(job.shell.stdin.as_ref().unwrap(), "{status}").unwrap();
+        let words = Vec::from_iter(request.split(' ').skip(1));
+        let ran = Box::pin(run_words(&self.site.fleet, &self.config, &words, given)).await;
+        std::fs::write(self.directory.path().join("stdout"), ran.stdout).unwrap();
+        std::fs::write(self.directory.path().join("stderr"), ran.stderr).unwrap();
+        writeln!(job.shell.stdin.as_ref().unwrap(), "{}", ran.status).unwrap();
     }
 
     /// Returns the mail of a job.
@@ -181,17 +168,18 @@ async fn jobs_are_silent_even_if_they_overlap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_problem_that_passes_sends_no_mail() {
+async fn the_check_is_silent_during_a_deployment_and_mails_a_dead_service() {
     let site = swarm().await;
     let machine = Machine::new(&site, &blocks(&read(PAGE), "crontab")[0], None);
-    machine.run(BACKUP).await;
-    site.on("m2", "iptables -I INPUT -p udp --dport 4789 -j DROP")
-        .await;
+    let update = "docker service create --detach --name api --constraint node.labels.a==b nginx";
+    site.on("m1", &format!("{update}; sleep 30")).await;
 
-    let repair = site.on("m2", "sleep 60; iptables -F INPUT");
-    let (mail, ()) = tokio::join!(machine.run(CHECK), repair);
+    let early = machine.run(CHECK).await;
+    site.on("m1", "sleep 120").await;
+    let late = machine.run(CHECK).await;
 
-    assert_eq!(mail, "");
+    assert_eq!(early, "");
+    assert_has(&late, "no ready replica: api (0/1)");
 }
 
 #[tokio::test(start_paused = true)]

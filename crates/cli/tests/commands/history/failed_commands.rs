@@ -33,7 +33,12 @@ async fn a_failed_command_of_roll_shows_both_streams() {
 
     assert_has(&errors(&ran), "  stdout:\n    | 1\n");
     assert_has(&errors(&ran), END);
-    let page = site.expect_after(ran, "report --out -", 0).await.stdout;
+    let shared = site.expect_after(ran, "report --out -", 0).await;
+    assert!(!shared.stdout.contains("dpkg has failed"));
+    let page = site
+        .expect_after(shared, "report --disable-redact --out -", 0)
+        .await
+        .stdout;
     assert_has(&page, "cannot configure demo\ndpkg has failed\n");
 }
 

@@ -95,7 +95,10 @@ async fn the_audit_trail_of_0_6_0_is_listed_and_reported() {
         ("upload", "/tmp/note"),
     ] {
         let run = runs.iter().find(|run| run["command"] == command).unwrap();
-        let line = format!("report {} --out -", run["id"].as_str().unwrap());
+        let line = format!(
+            "report {} --disable-redact --out -",
+            run["id"].as_str().unwrap()
+        );
         let report = run_in(home_of("0.6.0"), &bare(), "", &line).await;
 
         assert_eq!(run["operator"], "user@machine");

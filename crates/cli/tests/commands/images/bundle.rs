@@ -467,3 +467,22 @@ async fn a_bundle_from_a_mirror_works_without_that_mirror() {
 
     assert_eq!(ran.status, 0, "{}", ran.stderr);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_bundle_is_replaced_only_if_nothing_of_it_is_lost() {
+    let hosts = site().await;
+    let (_directory, file) = bundle(&hosts, CONFIG, &["lab@10.77.1.21", "lab@10.77.1.22"]).await;
+    let before = std::fs::read(&file).unwrap();
+    let words = ["bundle", "--out", &file, "--from", "lab@10.77.1.21"];
+
+    for config in [CONFIG.replace("3.8.8", "3.8.12"), CONFIG.to_owned()] {
+        let ran = run_words(&hosts, &config, &words, Given::default()).await;
+
+        assert_eq!(ran.status, 1, "{}", ran.stderr);
+        assert!(ran.stderr.contains("has other contents"), "{}", ran.stderr);
+        assert!(std::fs::read(&file).unwrap() == before);
+    }
+    let words = [&words[..], &["--from", "lab@10.77.1.22"]].concat();
+    let again = run_words(&hosts, CONFIG, &words, Given::default()).await;
+    assert_eq!(again.status, 0, "{}", again.stderr);
+}

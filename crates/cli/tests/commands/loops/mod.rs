@@ -11,6 +11,7 @@
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `patch`: injects one fault into `patch`. Every third seed only.
+//! - `sequences`: runs other commands after a `roll` or `patch` has failed on several workers. Every third seed only.
 //! - `recovery`: injects one fault into `backup`, `restore` or `recover`. Every third seed only.
 //! - `hops`: injects one fault into `apply --multi-hop`. Every eleventh seed only.
 //!
@@ -39,6 +40,7 @@ mod recovery;
 mod regressions;
 mod repeats;
 mod roll;
+mod sequences;
 mod systems;
 mod trial;
 mod uutils;
@@ -92,6 +94,12 @@ fn whatever_interrupts_a_roll_no_command_runs_twice() {
 #[ignore = "slow"]
 fn whatever_interrupts_a_patch_the_same_line_finishes() {
     run_trials(patch::run);
+}
+
+#[test]
+#[ignore = "slow"]
+fn whatever_follows_a_failure_no_half_changed_host_serves() {
+    run_trials(sequences::run);
 }
 
 #[test]

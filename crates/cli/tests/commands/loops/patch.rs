@@ -6,7 +6,7 @@ use fleet::packages::State;
 use crate::harness::trace::block_on_simulated;
 use crate::loops::event::{self, FaultPlan, Undisturbed};
 use crate::loops::layout::Installed;
-use crate::loops::roll::{has_finished, repeat_until_done, with_database};
+use crate::loops::roll::{has_finished, repeat_until_done, start_engines, with_database};
 use crate::loops::trial::{check_run, must_succeed};
 use crate::maintenance::roll::boot_ids;
 use crate::site::Site;
@@ -50,10 +50,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         let after = |why| format!("{why}\nafter:\n{}", first.printed);
         let before = boot_ids(&cluster);
         if repeat_until_done(&cluster, &PATCH).await.is_err() {
-            // `apply` starts an engine that a fault has stopped.
-            repeat_until_done(&cluster, &["apply"])
-                .await
-                .map_err(after)?;
+            start_engines(&cluster).await.map_err(after)?;
             repeat_until_done(&cluster, &PATCH).await.map_err(after)?;
         }
         for (name, boot_id) in boot_ids(&cluster) {

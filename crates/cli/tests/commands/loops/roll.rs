@@ -45,8 +45,7 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
         let signals = plan.prepare(&cluster.fleet);
         let first = roll(&cluster, signals, false).await?;
         plan.end(&cluster.fleet).await;
-        // `apply` starts an engine that a fault has stopped.
-        repeat_until_done(&cluster, &["apply"]).await?;
+        start_engines(&cluster).await?;
         if seed.is_multiple_of(4) || first.status == 0 {
             repeat_until_done(&cluster, &line(&cluster, &[])).await
         } else {
@@ -156,6 +155,14 @@ fn has_windows(cluster: &Site) -> bool {
 fn line(cluster: &Site, flags: &[&'static str]) -> Vec<&'static str> {
     let command: &[&str] = if has_windows(cluster) { &[] } else { &COMMAND };
     [&ROLL, flags, command].concat()
+}
+
+/// Lets `apply` start an engine that a fault has stopped. It leaves a half-changed host drained.
+pub(super) async fn start_engines(cluster: &Site) -> Result<(), String> {
+    match repeat_until_done(cluster, &["apply"]).await {
+        Err(why) if why.contains("[failed-command]") => Ok(()),
+        result => result,
+    }
 }
 
 pub(super) async fn repeat_until_done(cluster: &Site, words: &[&str]) -> Result<(), String> {

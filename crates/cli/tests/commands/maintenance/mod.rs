@@ -4,6 +4,7 @@ mod busy_hosts;
 mod container_start;
 mod disturbed_upgrades;
 mod drains;
+mod half_changed;
 mod hooks;
 mod inactive_workers;
 mod mounts;

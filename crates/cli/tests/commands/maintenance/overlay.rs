@@ -251,18 +251,21 @@ async fn a_fault_blocks_neither_a_join_nor_the_removal_of_its_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn apply_warns_of_a_new_node_that_reaches_no_other() {
+async fn a_new_node_that_reaches_no_other_stays_drained_until_it_does() {
     let mut site = swarm(&["m1", "w1"]).await;
     let firewall = crate::host::ports::wall("4789/udp", false);
     site.fleet.set_firewall(site.id("w3"), firewall);
     site.hosts.insert("w3", "");
 
-    let joined = site.expect("apply --skip-check closed-port", 0).await;
-    let again = site.expect("apply", 0).await;
+    let joined = site.expect("apply --skip-check closed-port", 1).await;
+    site.expect("apply", 1).await;
 
     assert_has(&joined.stderr, "passes no traffic between m1 and w3");
-    assert!(!again.stderr.contains("overlay"), "{}", again.stderr);
-    assert_eq!(crate::site::hosts::sent(&site.fleet), (3, 0));
+    assert_availability(&site, "w3", "drain").await;
+    site.fleet.set_firewall(site.id("w3"), Default::default());
+    site.expect("apply", 0).await;
+    assert_availability(&site, "w3", "active").await;
+    assert_no_record(&site).await;
 }
 
 #[tokio::test(start_paused = true)]

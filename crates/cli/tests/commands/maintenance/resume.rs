@@ -68,7 +68,7 @@ pub(crate) async fn kill(site: &Site, line: &str, moment: impl Fn() -> bool) {
 async fn status_names_the_unfinished_hosts_and_resume_changes_only_them() {
     let site = site(HOSTS, &["w1"]).await;
     site.expect(ROLL, 1).await;
-    let status = site.expect("status", 0).await;
+    let status = site.expect("status", 1).await;
     site.on("w1", "rm /root/broken").await;
     let before = boot_ids(&site);
 
@@ -88,9 +88,11 @@ async fn status_names_a_failing_service_before_it_offers_to_resume() {
     let create = "docker service create --detach --name api --constraint node.hostname==w1 nginx";
     site.on("m1", create).await;
 
-    let status = site.expect("status", 0).await.stdout;
+    tokio::time::sleep(Duration::from_mins(3)).await;
 
-    let (before, _) = status.split_once("[unfinished-roll]").unwrap();
+    let status = site.expect("status", 1).await.stdout;
+
+    let (before, _) = status.split_once("[failed-command]").unwrap();
     assert_has(before, "api (0/1)");
 }
 
@@ -184,25 +186,19 @@ async fn resume_refuses_what_would_not_complete_the_roll() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_mark_of_a_failed_command_outlasts_apply_and_the_pending_labels() {
+async fn an_unfinished_roll_does_not_expire() {
     let site = site(HOSTS, &["w1"]).await;
     site.expect(ROLL, 1).await;
     let age = r#"for node in w1 w2; do
-        key=$(docker node inspect $node | grep -o 'com.mirantis.launchpad.roll.[0-9a-f]*')
-        docker node update --label-add "$key"='{"run_id":"1","operator":"a@b","started_at":"2020-01-01T00:00:00Z","reboots":true,"stage":"waiting"}' $node
+        label=$(docker node inspect --format '{{range $k, $v := .Spec.Labels}}{{$k}}={{$v}}{{println}}{{end}}' $node | grep launchpad.roll)
+        docker node update --label-add "$(echo "$label" | sed 's/"started_at":"20../"started_at":"2020/')" $node
     done"#;
     site.on("m1", age).await;
+    site.on("w1", "rm /root/broken").await;
 
-    let applied = site.expect("apply", 0).await;
-    let status = site.expect("status", 0).await;
-    let others = site.expect("roll --dry-run --only m2 -- true", 3).await;
-    site.expect_refusal(RESUME, "nothing to resume").await;
-    site.expect(ROLL, 1).await;
+    site.expect(RESUME, 0).await;
 
-    assert_has(&applied.stderr, "w1: the node returns to service, although");
-    assert_has(&status.stdout, "[failed-command]");
-    assert_has(&others.stderr, "w1: the node is in service, although");
-    assert_eq!(runs(&site), [1, 1, 1, 2, 0]);
+    assert_eq!(runs(&site), [1, 1, 1, 2, 1]);
 }
 
 #[tokio::test(start_paused = true)]

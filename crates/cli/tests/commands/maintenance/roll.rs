@@ -218,7 +218,7 @@ async fn timer_that_reboots_stops_the_run_unless_the_check_is_skipped() {
 
     site.expect(&roll("--sudo", "a daemon-reload"), 0).await;
     let stopped = site.expect(&roll("--sudo", "b reboot"), 1).await;
-    let flags = "--sudo --skip-check scheduled-shutdown";
+    let flags = "--sudo --skip-check scheduled-shutdown,failed-command";
     site.expect(&roll(flags, "c reboot"), 0).await;
 
     assert_has(&stopped.stderr, "`systemctl stop run-b.timer`");

@@ -76,7 +76,13 @@ async fn damaged_backup_is_ignored_under_another_name() {
     std::fs::write(file, content).unwrap();
     let renamed = config.replace("name: toy", "name: other");
 
-    let ran = run_in(backup.home, &hosts, &renamed, "plan --backup-dir all").await;
+    let ran = run_in(
+        backup.home,
+        &hosts,
+        &renamed,
+        "plan --rename --backup-dir all",
+    )
+    .await;
 
     assert!(ran.stderr.contains("is ignored"), "{}", ran.stderr);
     assert!(ran.stdout.contains("back up"), "{}", ran.stdout);

@@ -128,9 +128,9 @@ async fn a_failed_roll_is_resumed() {
         let id = text(release, "swarm-id").trim().to_owned();
         site.fleet.world(|world| world.swarm_mut(0).id = id);
 
-        let status = expect(&site, &["status"], 0).await;
+        let status = expect(&site, &["status"], 1).await;
         assert_has(&status.stdout, "`user@machine`");
-        assert_has(&status.stdout, "a command has not succeeded on w1");
+        assert_has(&status.stdout, "error: w1: the command of the `roll`");
 
         // The command would fail on m1, which the roll has not selected.
         for host in ["w1", "w2"] {

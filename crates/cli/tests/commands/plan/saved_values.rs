@@ -148,8 +148,9 @@ async fn legacy_plan_without_pins_runs_with_a_warning() {
 #[tokio::test(start_paused = true)]
 async fn reviewed_steps_that_do_not_run_are_listed() {
     let mut site = Site::installed(&["m1"], &[]).await;
-    site.name = "renamed";
-    let plan = save(&site, " --rename").await;
+    site.hosts.insert("m1", "labels: {zone: east}");
+    let plan = save(&site, "").await;
+    site.hosts.insert("m1", "");
 
     let ran = apply(&site, &plan, 0).await;
 

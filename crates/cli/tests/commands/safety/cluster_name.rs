@@ -28,14 +28,12 @@ async fn name_mismatch_blocks_destructive_commands() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn name_mismatch_warns_until_the_cluster_is_renamed() {
+async fn name_mismatch_is_refused_until_the_cluster_is_renamed() {
     let mut site = Site::installed(&["m1"], &["m2"]).await;
     site.name = "other";
     site.hosts.insert("m2", "");
 
-    let warned = site.expect("apply", 0).await;
-    assert_snapshot!(warned.transcript());
-    assert_name(&site, "m2", "toy").await;
+    site.expect_refusal("apply", "[cluster-name]").await;
 
     site.expect("apply --rename", 0).await;
     for manager in ["m1", "m2"] {
@@ -59,9 +57,10 @@ async fn a_protected_cluster_with_another_name_is_not_upgraded() {
     ] {
         (site.mke, site.channel, site.msr) = versions;
         (site.name, site.cluster) = ("other", "protect: true");
-        site.expect_refusal("apply", "refusing to upgrade").await;
+        site.expect_refusal("apply --rename", "refusing to upgrade")
+            .await;
         site.cluster = "";
-        site.expect("plan", 3).await;
+        site.expect("plan --rename", 3).await;
         (site.name, site.cluster) = ("toy", "protect: true");
         site.expect("plan", 3).await;
     }

@@ -153,7 +153,16 @@ async fn passwords_that_an_earlier_release_has_stored_are_masked_when_shown_or_b
         assert_has(&listed.stdout, "curl --user ci:[REDACTED]");
         let runs: Value = listed.stdout.parse().unwrap();
         let id = runs[0]["id"].as_str().unwrap();
-        let report = run(&site, Some(listed), "report --out -", &[id]).await;
+        let shared = run(&site, Some(listed), "report --out -", &[id]).await;
+        assert!(!shared.stdout.contains("curl"), "{}", shared.stdout);
+        assert_has(&shared.stdout, "sh [REDACTED]");
+        let report = run(
+            &site,
+            Some(shared),
+            "report --disable-redact --out -",
+            &[id],
+        )
+        .await;
         assert_masked([&report.stdout]);
         assert_has(&report.stdout, "curl --user ci:[REDACTED]");
         let bundle = run(&site, Some(report), "support-bundle", &[]).await;

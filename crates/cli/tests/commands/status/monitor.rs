@@ -105,7 +105,8 @@ async fn notify_receives_the_verdict_and_the_first_failing_problem() {
 #[tokio::test(start_paused = true)]
 async fn the_line_of_the_manual_pages_only_for_a_problem() {
     let site = with_dead_service().await;
-    let line = monitor_command().replace("./page.sh", "echo paged:") + " --skip-check backup-age";
+    let line = monitor_command().replace("./page.sh", "echo paged:");
+    site.on("m1", "sleep 180").await;
     let words = rig::shell::split(&line).unwrap();
     let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
     let config = site.config();

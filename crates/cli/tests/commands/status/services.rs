@@ -61,3 +61,171 @@ async fn a_skewed_clock_is_a_warning() {
     assert_has(&status, "warning: w2: the clock is ");
     assert_has(&status, "ahead of those of the other hosts");
 }
+
+const CREATE: &str = "docker service create --detach --name";
+
+async fn minutes(count: u64) {
+    tokio::time::sleep(std::time::Duration::from_mins(count)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_without_a_replica_is_an_error_once_it_outlasts_a_deployment() {
+    for service in [
+        "--constraint node.labels.missing==yes nginx",
+        "--mount type=bind,src=/missing,dst=/data nginx",
+        "busybox sh -c 'exit 1'",
+        "busybox sh -c 'sleep 3; exit 1'",
+    ] {
+        let mut site = installed(&["m1"], &[]).await;
+        site.on("m1", &format!("{CREATE} api {service}")).await;
+        settle().await;
+        site.expect("status", 0).await;
+        minutes(2).await;
+
+        // The attempts of a crash loop run for a part of the time.
+        for _ in 0..10 {
+            let dead = site.expect("status --quiet", 1).await;
+            assert_has(&dead.stdout, "services have no ready replica: api (0/1)");
+            site.on("m1", "sleep 1").await;
+        }
+        site.edits
+            .push(("  mcr:", "  update: {ignoreWorkloads: [api]}\n  mcr:"));
+        assert_eq!(site.expect("status --quiet", 0).await.stdout, "");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn deployments_single_crashes_and_jobs_are_no_errors() {
+    let site = installed(&["m1", "w1"], &[]).await;
+    for service in [
+        "web nginx",
+        "once --restart-condition none busybox true",
+        "hourly --restart-delay 1h busybox true",
+        "idle --replicas 0 nginx",
+    ] {
+        site.on("m1", &format!("{CREATE} {service}")).await;
+    }
+    minutes(20).await;
+
+    for (change, flags) in [
+        (
+            "docker service update --detach --force web",
+            " --fail-on-warning --skip-check backup-age",
+        ),
+        ("sleep 600; docker ps -q | xargs -r docker kill", ""),
+    ] {
+        for name in ["m1", "w1"] {
+            site.fleet.run_script(site.id(name), change).await;
+            for _ in 0..8 {
+                site.expect(&format!("status{flags}"), 0).await;
+                site.on("m1", "sleep 1").await;
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_live_run_excuses_only_what_it_changes() {
+    let site = installed(&["m1", "w1", "w2"], &[]).await;
+    site.on(
+        "m1",
+        &format!("{CREATE} db --constraint node.hostname==w1 nginx"),
+    )
+    .await;
+    minutes(5).await;
+    let monitor = async {
+        site.on(
+            "w1",
+            "until test -e /tmp/begun; do sleep 1; done; sleep 200",
+        )
+        .await;
+        let given = || crate::Given {
+            run_id: Some("c011ea90"),
+            ..Default::default()
+        };
+        site.expect_with(
+            given(),
+            "status --fail-on-warning --skip-check backup-age",
+            0,
+        )
+        .await;
+        site.on(
+            "m1",
+            &format!("{CREATE} api --constraint node.hostname==none nginx; sleep 150"),
+        )
+        .await;
+        site.expect_with(given(), "status", 1).await
+    };
+    site.on(
+        "w1",
+        "echo 'touch /tmp/begun; systemctl stop docker.socket docker; sleep 400' >/srv/slow",
+    )
+    .await;
+
+    let (_, ran) = tokio::join!(
+        site.expect("roll --yes --reboot --only w1 --sudo -- sh /srv/slow", 0),
+        monitor
+    );
+
+    assert_has(&ran.stdout, "no ready replica: api (0/1) [");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_untested_network_is_unknown_if_a_service_uses_it() {
+    let site = installed(&["m1", "w1"], &[]).await;
+    site.on(
+        "m1",
+        &format!("docker network create -d overlay back; {CREATE} web --network back nginx"),
+    )
+    .await;
+    minutes(3).await;
+
+    for fault in ["intercept", "rm /usr/local/bin/nsenter /usr/bin/nsenter"] {
+        match fault {
+            "intercept" => intercept(&site, "w1", "nsenter", "*", "sleep 600").await,
+            script => site.on("w1", script).await,
+        }
+        let status = site.expect("status", 1).await.stdout;
+
+        assert!(status.starts_with("toy: unknown, 1 error"), "{status}");
+        assert_has(&status, "[overlay-unknown]");
+        site.expect("status --skip-check overlay-unknown", 0).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_network_gets_time_after_the_restart_of_an_engine() {
+    let site = installed(&["m1", "w1"], &[]).await;
+    site.on(
+        "m1",
+        &format!("docker network create -d overlay back; {CREATE} web --network back nginx"),
+    )
+    .await;
+    minutes(3).await;
+    let block = "iptables -I INPUT -p udp --dport 4789 -j DROP";
+    site.on(
+        "w1",
+        &format!("systemctl restart docker; {block}; sleep 20"),
+    )
+    .await;
+
+    tokio::join!(
+        site.expect("status", 0),
+        site.on("w1", "sleep 40; iptables -F INPUT")
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_for_logs_or_updates_is_an_error() {
+    let site = installed(&["m1"], &[]).await;
+    site.on("m1", "mkdir -p /var/log /var/cache /boot").await;
+    for (row, place) in ["/var/log", "/var/cache", "/boot"].into_iter().enumerate() {
+        let full = format!("/dev/vdb 900 900 0 100% 50 40 {place}");
+        let script = format!(r#"/usr/bin/df "$@" | sed '{}s|.*|{full}|'; exit"#, row + 2);
+        intercept(&site, "m1", "df", "*/boot", &script).await;
+
+        let status = site.expect("status", 1).await.stdout;
+
+        assert_has(&status, &format!("`{place}` is full"));
+    }
+}

@@ -95,9 +95,56 @@ async fn a_dns_name_as_the_swarm_address_is_refused_before_any_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_small_mtu_is_a_warning_until_all_hosts_have_the_setting_of_the_hint() {
+async fn a_new_swarm_gets_the_smallest_mtu_of_its_network_and_keeps_it() {
     let mut site = attached(&["192.168.7"], false);
     site.on("m1", "echo 1000 >/sys/class/net/eth1/mtu").await;
+    site.on("w1", "echo 1280 >/sys/class/net/eth0/mtu").await;
+
+    site.expect("apply --fail-on-warning", 0).await;
+    site.hosts.insert("w2", "");
+    site.expect("apply --fail-on-warning", 0).await;
+
+    for name in ["m1", "w1", "w2"] {
+        site.on(
+            name,
+            r#"grep -q 'driver.mtu": *"1280"' /etc/docker/daemon.json"#,
+        )
+        .await;
+    }
+    site.expect("plan --fail-on-warning", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_engine_that_lacks_the_mtu_setting_does_not_get_it() {
+    let site = Site::describe(1, &["m1"], &[]);
+    let site = without_mke(site.provision(&CHANNELS, |_, spec| {
+        "debian-12".clone_into(&mut spec.profile)
+    }));
+    site.on("m1", "echo 1280 >/sys/class/net/eth0/mtu").await;
+
+    assert_has(&site.expect("apply", 0).await.stderr, "[small-mtu]");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_swarm_for_mke_avoids_the_addresses_of_its_hosts() {
+    let mut site = Site::describe(1, &["m1"], &[]).provision(&CHANNELS, |_, spec| {
+        spec.addresses
+            .push(("eth1".to_owned(), [10, 0, 0, 5].into(), 24));
+    });
+    site.hosts.insert("m1", "privateInterface: eth1");
+
+    let plan = site.expect("plan", 3).await;
+
+    assert_has(&plan.stdout, "with the address pool 10.128.0.0/9");
+    assert!(!plan.stderr.contains("[address-pool]"), "{}", plan.stderr);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_mtu_of_a_new_node_is_a_warning_until_the_others_have_the_setting_of_the_hint() {
+    let mut site = attached(&[], false);
+    site.hosts.remove("w1");
+    site.expect("apply", 0).await;
+    site.hosts.insert("w1", "");
     site.on("w1", "echo 1280 >/sys/class/net/eth0/mtu").await;
 
     let warned = site.expect("plan", 3).await.stderr;

@@ -105,9 +105,14 @@ async fn a_node_that_stays_drained_keeps_the_last_worker_in_service() {
             "while w1 stays out of service, only w2 can run",
         )
         .await;
+        site.expect("apply", 1).await;
+        site.on("m1", "docker node ls | grep 'w1 .*Drain'").await;
         assert_has(
-            &site.expect("apply", 0).await.stderr,
-            "may have stopped halfway there [left-drained]",
+            &site
+                .expect("apply --skip-check failed-command", 0)
+                .await
+                .stderr,
+            "the node returns to service, although",
         );
         assert!(!has_record(&site).await);
     }

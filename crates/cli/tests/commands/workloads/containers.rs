@@ -101,11 +101,11 @@ async fn a_repeated_run_starts_an_overlay_container_beside_broken_ones() {
     site.expect(roll, 1).await;
     settle().await;
     assert_has(
-        &site.expect("status --all", 0).await.stdout,
+        &site.expect("status --all", 1).await.stdout,
         ": db [unfinished-downtime]",
     );
 
-    let ran = site.expect("apply", 0).await;
+    let ran = site.expect("apply --skip-check failed-command", 0).await;
 
     site.on("w1", "docker ps | grep -w db").await;
     assert!(

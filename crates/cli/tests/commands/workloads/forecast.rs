@@ -135,27 +135,19 @@ async fn a_removal_names_what_stays_on_the_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_saved_plan_of_an_earlier_release_only_warns_of_a_volume() {
+async fn a_saved_plan_is_refused_if_it_would_now_cause_an_outage() {
     let mut site = Site::installed(TWO, &[]).await;
-    site.cluster = "protect: true";
     site.hosts.insert("w1", "mcrConfig: {debug: true}");
     let plan = site.expect("plan --out plan.json", 3).await;
-    create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;
+    create(&site, "ledger", "--constraint node.hostname==w1").await;
 
     let refused = site.expect_after(plan, "apply --plan plan.json", 1).await;
-    let path = refused.home.path().join("work/plan.json");
-    let mut saved: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-    saved
-        .as_object_mut()
-        .unwrap()
-        .remove("lists_risks")
-        .unwrap();
-    std::fs::write(path, saved.to_string()).unwrap();
-    let ran = site
-        .expect_after(refused, "apply --plan plan.json", 0)
-        .await;
 
-    assert_has(&ran.stderr, "ledger (data) [local-volume]");
+    assert_has(&refused.stderr, "outages that the saved plan did not show");
+    assert_has(&refused.stderr, "ledger");
+    site.on("w1", "! grep debug /etc/docker/daemon.json").await;
+    let plan = site.expect("plan --out plan.json", 3).await;
+    site.expect_after(plan, "apply --plan plan.json", 0).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -331,8 +331,9 @@ async fn an_untidy_cluster_gives_no_warning_and_no_advice_about_mke() {
             0,
         )
         .await;
-    let status = site.expect("status", 0).await.stdout;
+    let status = site.expect("status", 1).await.stdout;
 
+    assert_has(&status, "no ready replica: looping (0/1) [");
     assert_snapshot!(ran.transcript());
     assert!(
         !status.contains("migration") && !status.contains("cleanup"),

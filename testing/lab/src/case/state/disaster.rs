@@ -63,7 +63,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     );
     // This service moves to the forced manager, and the database to a host that joins later.
     test.lab.host("m1")?.sh("mkdir /srv/reports").await?;
-    follow_manual(test, &config, "mkdir").await?;
+    follow_manual(test, &config, "/volumes/").await?;
     test.expect(&config, &restore, 0).await?;
     follow_manual(test, &config, "psql").await?;
 

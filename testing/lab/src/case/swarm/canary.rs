@@ -27,7 +27,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         .await
         .context("a breaking patch")?;
     test.check_contains(&text, "the test with one replica");
-    let status = test.expect(&config, &["status"], 0).await?;
+    let status = test.expect(&config, &["status"], 1).await?;
     test.check_contains(&status, "`web`");
 
     let repair = [ROLL, &["--sudo", "--", "rm", "-f", "/srv/broken"]].concat();

@@ -1,4 +1,4 @@
-//! The hint of the warning `small-mtu` cures a path that loses large packets.
+//! The hint of the warning `small-mtu` cures a path that loses large packets, and a new swarm needs no cure.
 
 use std::time::{Duration, Instant};
 
@@ -55,6 +55,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     check_large_packets(test, "in the running swarm").await?;
 
     test.expect(&config, &["reset", "--force"], 0).await?;
+    let config = test.lab.swarm_config();
     let printed = test.expect(&config, &["apply"], 0).await?;
     test.check(!printed.contains("small-mtu"), || {
         format!("the warning remains:\n{printed}")

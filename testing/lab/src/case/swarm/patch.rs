@@ -237,7 +237,7 @@ async fn failed_script(test: &mut TestContext, config: &Config) -> Result<()> {
         hosts::check_drained(test, "w1").await?;
     }
 
-    let status = test.expect(config, &["status"], 0).await?;
+    let status = test.expect(config, &["status"], 1).await?;
     test.check_contains(&status, "the `patch` that");
 
     // rpm has no command that completes an installation, so there the next run does it.

@@ -100,7 +100,7 @@ async fn record(scene: &Scene<'_>) -> (Recording, Status) {
         Arc::new(hosts::connector(fleet)),
         phase::Emitter::new(Vec::new()),
     );
-    let survey = survey(Arc::clone(&run), connecting.clone(), LIMIT).await;
+    let survey = survey(Arc::clone(&run), connecting.clone(), Some(LIMIT)).await;
     recording.unfinished_downtimes = survey.unfinished_downtimes();
     let discovery = Discovery {
         mark: MARK,
