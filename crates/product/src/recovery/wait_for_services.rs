@@ -14,6 +14,7 @@ use phase::{
 use serde::Serialize;
 
 use crate::check_id::CheckId;
+use crate::recovery::forced_engine::refreshed;
 use crate::recovery::wait::{TIMEOUT, at_most};
 use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
@@ -79,6 +80,8 @@ impl Phase<ClusterDomain> for WaitForServices {
         step: &Step<&Wait>,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
+        // Replicas count only on known nodes, and hosts have joined since the swarm was last read.
+        let hosts = &refreshed(cx, hosts, step.host).await?;
         wait(cx, step.host, hosts, TIMEOUT).await
     }
 }

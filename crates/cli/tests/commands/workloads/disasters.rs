@@ -265,8 +265,11 @@ async fn a_restore_starts_a_service_only_on_the_host_that_has_its_data() {
 
         let refused = site.expect_refusal(&restore, "[local-volume]").await;
         site.on(new, &format!("mkdir -p {DATA}")).await;
+        let started = site.fleet.elapsed();
         site.expect(&restore, 0).await;
 
+        let took = site.fleet.elapsed() - started;
+        assert!(took.as_secs() < 300, "a wait has run out: {took:?}");
         assert_has(
             &refused.stderr,
             &format!("`db`, which was on {old}: {DATA}"),
