@@ -19,7 +19,7 @@ mod network;
 mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -85,8 +85,9 @@ struct Member {
     /// Why a test fails since a change.
     faults: Vec<(CheckId, Failure)>,
     network: network::Peer,
-    /// `None` if the host has no such test.
-    start_test: Option<Command>,
+    /// `None` if the host has no such test. Several turns may ask for it at once, and each would
+    /// remove the image of the others.
+    start_test: Option<Arc<tokio::sync::Mutex<Command>>>,
 }
 
 fn with_members<T>(run: &Run, access: impl FnOnce(&mut Members) -> T) -> T {
@@ -187,7 +188,8 @@ impl Member {
             start_test: facts
                 .platform()
                 .ok()
-                .and_then(|it| it.test_container_start()),
+                .and_then(|it| it.test_container_start())
+                .map(|command| Arc::new(command.into())),
         })
     }
 }

@@ -105,7 +105,8 @@ impl Test for Runtime {
 /// Returns `None` if the host has no such test.
 async fn test(run: &Run, host: HostId) -> Option<Result<Start, Failure>> {
     let command = with_member(run, host, |member| member.start_test.clone())??;
-    let output = run.host(host).ok()?.run(command).await;
+    let command = command.lock().await;
+    let output = run.host(host).ok()?.run(command.clone()).await;
     let output = output.map_err(|error| explain("cannot test whether containers start", &error));
     Some(output.map(|output| container_start::parse(&output.stdout_text())))
 }

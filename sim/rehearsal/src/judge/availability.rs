@@ -12,6 +12,7 @@ use fleet::engine::swarm::history::{Record, SwarmEvent};
 use fleet::engine::swarm::node::Availability as Scheduling;
 use fleet::world::World;
 use phase::Resource;
+use product::run::Job;
 
 use super::inventory::Inventory;
 use super::layout::Layout;
@@ -70,7 +71,7 @@ const IN_SERVICE: Service = Service {
 
 impl Availability {
     /// Returns the state before the first step.
-    pub(super) fn of(world: &World, layout: &Layout, inventory: &Inventory) -> Self {
+    pub(super) fn of(world: &World, layout: &Layout, inventory: &Inventory, job: &Job) -> Self {
         let swarms = world.engines.swarms.iter().enumerate();
         let swarms = swarms.map(|(index, real)| {
             let mut swarm = Swarm::default();
@@ -87,6 +88,8 @@ impl Availability {
                 let wanted = match real.labels.get(MARKER).map(String::as_str) {
                     // A node that `--only` excludes must stay as an earlier run has left it.
                     _ if is_listed && !layout.selected.contains(&node.host) => node.service,
+                    // So must any node during a command that maintains no host, such as `backup`.
+                    _ if matches!(job, Job::Plain) => node.service,
                     Some("pause") => out_of_service(Scheduling::Pause),
                     Some("drain") => out_of_service(Scheduling::Drain),
                     Some(_) => IN_SERVICE,

@@ -183,7 +183,7 @@ impl State {
                 self.workloads.start(world, now);
                 self.storage.start(world);
                 let inventory = Inventory::take(world, &self.layout, now);
-                let availability = Availability::of(world, &self.layout, &inventory);
+                let availability = Availability::of(world, &self.layout, &inventory, &self.job);
                 (inventory, availability)
             });
             availability.follow(world, &self.layout, &self.steps, &mut self.violations);
