@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use self::Change::{File, Json, OnWorker, With};
 use self::Response::{Named, Nothing, Refusal, Rehearsed, Warning};
-use self::adopted::Adopted::{self, Disclaims, Lacks, Sets, WarnsOf};
+use self::adopted::Adopted::{self, Disclaims, Keeps, Lacks, Sets};
 use crate::loops::draft::{BALANCER, Draft};
 use crate::site::kind::Kind;
 
@@ -99,13 +99,13 @@ pub(crate) const ROWS: &[Row] = &[
     row("host.hooks hooks.maintenance hookPair.before hookPair.after", Json(r#"{"maintenance": {"before": ["hostname"], "after": ["id"]}}"#), HOOK),
     row("host.hooks hooks.reset", Json(r#"{"reset": {"before": ["hostname"]}}"#), HOOK),
 
-    row("host.files", Json("[]"), Named(WarnsOf(TOKEN))),
-    row("host.files file.dst", Json(r#"[{"dst": "/etc/issue", "data": "Welcome\n"}, {"dst": "/etc/a/b", "data": "@@"}]"#), Rehearsed(WarnsOf("/etc/a/b"))),
-    row("host.files file.data", Json(r#"[{"dst": "/etc/site/token", "data": "@@"}]"#), Rehearsed(WarnsOf(TOKEN))),
-    row("host.files file.perm", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "perm": "0640"}]"#), Rehearsed(WarnsOf(TOKEN))),
-    row("host.files file.user", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "user": "ubuntu"}]"#), Rehearsed(WarnsOf(TOKEN))),
-    row("host.files file.group", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "group": "4"}]"#), Rehearsed(WarnsOf(TOKEN))),
-    row("file.src", With(|draft| with_local_file(draft, "host.files", json!([{"dst": TOKEN, "src": "local"}]))), Rehearsed(WarnsOf(TOKEN))),
+    row("host.files", Json("[]"), Named(Keeps(TOKEN))),
+    row("host.files file.dst", Json(r#"[{"dst": "/etc/issue", "data": "Welcome\n"}, {"dst": "/etc/a/b", "data": "@@"}]"#), Rehearsed(Keeps("/etc/a/b"))),
+    row("host.files file.data", Json(r#"[{"dst": "/etc/site/token", "data": "@@"}]"#), Rehearsed(Keeps(TOKEN))),
+    row("host.files file.perm", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "perm": "0640"}]"#), Rehearsed(Keeps(TOKEN))),
+    row("host.files file.user", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "user": "ubuntu"}]"#), Rehearsed(Keeps(TOKEN))),
+    row("host.files file.group", Json(r#"[{"dst": "/etc/site/token", "data": "first-token", "group": "4"}]"#), Rehearsed(Keeps(TOKEN))),
+    row("file.src", With(|draft| with_local_file(draft, "host.files", json!([{"dst": TOKEN, "src": "local"}]))), Rehearsed(Keeps(TOKEN))),
 
     row("hostDefaults.all", Json(r#"{"mcrConfig": {"log-opts": {"max-size": "10m"}}}"#), Rehearsed(Sets("10m"))),
     row("hostDefaults.manager", Json(r#"{"mcrConfig": {"labels": ["tier=control"]}}"#), Rehearsed(Sets("tier=control"))),

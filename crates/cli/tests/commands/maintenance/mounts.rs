@@ -72,7 +72,7 @@ async fn a_node_stays_drained_until_its_file_system_is_back() {
         assert_availability(&site, "w1", "drain").await;
     }
 
-    assert_has(&site.expect("status", 0).await.stdout, "[missing-mount]");
+    assert_has(&site.expect("status", 1).await.stdout, "[missing-mount]");
     site.on("w1", MOUNT).await;
     site.expect("apply", 0).await;
     assert_availability(&site, "w1", "active").await;

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use self::Adopted::{Disclaims, Lacks, Sets, WarnsOf};
+use self::Adopted::{Disclaims, Keeps, Lacks, Sets};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Adopted {
@@ -11,8 +11,8 @@ pub(super) enum Adopted {
     Sets(&'static str),
     /// They do not, because the cluster has no such setting.
     Lacks(&'static str),
-    /// There is one note about this path for each host that has it in `files`.
-    WarnsOf(&'static str),
+    /// The values list this path once for each host that has it in `files`.
+    Keeps(&'static str),
     /// `init` cannot read the setting. The header says so with the first text, and the values lack the
     /// second. Only the plan of the file shows that the cluster keeps the setting.
     Disclaims(&'static str, &'static str),
@@ -30,10 +30,11 @@ impl Adopted {
         match self {
             Sets(text) => sets(text),
             Lacks(text) => !sets(text),
-            WarnsOf(path) => {
+            Keeps(path) => {
                 let files = hosts.iter().filter_map(|host| host["files"].as_array());
                 let owners = files.flatten().filter(|file| file["dst"] == path);
-                comments.matches(&format!("removes {path} ")).count() == owners.count()
+                let entry = format!("- dst: {path}");
+                values.iter().filter(|line| **line == entry).count() == owners.count()
             }
             Disclaims(name, text) => {
                 let header = comments.split_once("cannot be read");
@@ -45,14 +46,14 @@ impl Adopted {
 
 #[test]
 fn each_expectation_rejects_a_planted_fault() {
-    let file = "# Licenses cannot be read.\n# Note: `apply` removes /a unless\ndebug: true\n";
+    let file = "# Licenses cannot be read.\n- dst: /a\ndebug: true\n";
     let hosts = [json!({"files": [{"dst": "/a"}]})];
 
     for (adopted, right, wrong) in [
         (Sets("debug: true"), "debug", "# debug"),
         (Lacks("repoURL"), "debug", "repoURL"),
-        (WarnsOf("/a"), "/a", "/b"),
-        (WarnsOf("/b"), "/a", "/b"),
+        (Keeps("/a"), "/a", "/b"),
+        (Keeps("/b"), "/a", "/b"),
         (Disclaims("Licenses", "license"), "Licenses", "Hooks"),
         (Disclaims("Licenses", "license"), "debug", "license"),
     ] {

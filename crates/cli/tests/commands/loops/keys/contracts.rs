@@ -357,20 +357,13 @@ impl Operator {
         self.assert_undoes_nothing(&init).await;
     }
 
-    /// Asserts that `apply` of the adopted file would only remove the files that `init` has warned of.
+    /// Asserts that `apply` of the adopted file would change nothing.
     async fn assert_undoes_nothing(&mut self, init: &Output) {
         let planned = self.run(&init.stdout, "plan --output json").await;
         assert!([0, 3].contains(&planned.status), "{}", planned.stderr);
-        for step in changes(&serde_json::from_str(&planned.stdout).unwrap()) {
-            assert_eq!(
-                step["phase"], "write-files",
-                "the adopted file would {}",
-                step["what"]
-            );
-            for path in items(&step["change"]["remove"]) {
-                assert_has(&init.stderr, &format!("`apply` removes {}", text(path)));
-            }
-        }
+        let plan = serde_json::from_str(&planned.stdout).unwrap();
+        let undone = Vec::from_iter(changes(&plan).map(|step| text(&step["what"])));
+        assert!(undone.is_empty(), "the adopted file would {undone:?}");
     }
 }
 
