@@ -227,7 +227,8 @@ impl Services {
                     slot.ready = (state == "Running").then(|| id.to_owned());
                     slot.attempt = Some(id.to_owned());
                     slot.age = parse_age(age);
-                    slot.outage = slot.age;
+                    // The scheduler dates a pending task anew whenever anything in the swarm changes.
+                    slot.outage = slot.age.filter(|_| state != "Pending");
                     slot.is_delayed = desired == "Ready";
                 }
                 if state == "Running" {
@@ -359,6 +360,9 @@ mod tests {
                 ("", true, 0)
             ]
         );
+        let outage = |slot: &str| web.slots[&format!("aaaaaaaaaaaa0123.{slot}")].outage;
+        assert_eq!(outage("3").map(|it| it.as_secs()), Some(2));
+        assert_eq!(outage("4"), None, "the age of a pending task says nothing");
         assert_eq!(services.add("Error response from daemon", ""), None);
     }
 }
