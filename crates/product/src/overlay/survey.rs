@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use config::Suggest;
-use configurer::overlay::Ingress;
+use configurer::overlay::{Ingress, Reach};
 use configurer::ports::Port;
 use phase::phases::Severity;
 use phase::{Finding, HostId};
@@ -23,6 +23,10 @@ use crate::workloads::shortages::{self, NetworkUse};
 
 /// How long a fault must last. The mesh returns several seconds after a node is ready.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+/// How long the loss of large packets must last. Their test needs a refusal, for which all tests that run at
+/// the same time compete.
+const LOSS_PATIENCE: Duration = Duration::from_secs(20);
 
 /// How long after the start of an engine the network may need to work again. Gossip repairs itself only
 /// once a minute.
@@ -109,7 +113,8 @@ pub(crate) async fn health(
         all.extend(results.unknown.keys());
         all
     };
-    let deadline = deadline.unwrap_or_else(|| Instant::now() + patience + LAST_ROUND);
+    let deadline =
+        deadline.unwrap_or_else(|| Instant::now() + patience.max(LOSS_PATIENCE) + LAST_ROUND);
     let tested = timeout_at(deadline, test(&hosts.run, &probes, patience, suspects)).await;
     let mut found = match tested {
         Ok(results) => {
@@ -196,7 +201,7 @@ pub(super) async fn test(
     patience: Duration,
     suspects: impl Fn(&Results) -> BTreeSet<HostId>,
 ) -> Results {
-    let end = Instant::now() + patience;
+    let start = Instant::now();
     let mut results = Results::default();
     let mut due: BTreeSet<HostId> = probes.keys().copied().collect();
     let mut is_repeated = false;
@@ -205,7 +210,13 @@ pub(super) async fn test(
         results.describe(run, probes, due).await;
         results.dial(run, probes, results.ring()).await;
         due = suspects(&results);
-        if due.is_empty() || is_repeated && Instant::now() >= end {
+        let is_lossy = results.links.values().any(|it| *it == Reach::Small);
+        let needed = if is_lossy {
+            patience.max(LOSS_PATIENCE)
+        } else {
+            patience
+        };
+        if due.is_empty() || is_repeated && start.elapsed() >= needed {
             return results;
         }
         is_repeated = true;
