@@ -188,7 +188,7 @@ fn state(
         let hint = if survey.overlay.iter().any(is_own) {
             STAYS_DRAINED.to_owned()
         } else if owner.is_some_and(|id| half_changed::all(hosts).contains_key(&id)) {
-            "it returns to service when a `roll` or `patch` succeeds there".to_owned()
+            "it returns to service once the unfinished `roll` or `patch` is completed".to_owned()
         } else {
             run_hint(run, Suggest::Plan)
         };

@@ -101,7 +101,9 @@ async fn status_says_how_to_abandon_a_roll_that_was_undone() {
     site.expect(&roll("--only w1", UNBLOCK), 0).await;
 
     let status = site.expect("status --output json", 0).await.stdout;
-    let (_, hint) = status.split_once("to abandon it, run `launchpad ").unwrap();
+    let (_, hint) = status
+        .split_once("undo its changes, and run `launchpad ")
+        .unwrap();
     let (line, _) = hint.split_once('`').unwrap();
     site.expect(&line.replacen("roll", "roll --yes", 1), 0)
         .await;

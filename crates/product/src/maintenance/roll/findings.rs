@@ -38,7 +38,8 @@ pub(crate) fn for_status(hosts: &Hosts) -> Vec<Finding> {
             _ => format!("roll `{IDLE_COMMAND}` on these hosts"),
         };
         let hint = format!(
-            "to continue, repeat its command line{run} with `--resume`; to abandon it, {abandon}"
+            "to continue, repeat its command line{run} with `--resume`. To abandon it, undo \
+             its changes, and {abandon}"
         );
         let warning = |host: &HostId| CheckId::UnfinishedRoll.warning(*host, &message, &hint);
         found.extend(pending.iter().map(warning));
@@ -76,7 +77,8 @@ pub(crate) fn unfinished_rolls(hosts: &Hosts) -> Vec<Finding> {
     for nodes in rolls.values() {
         if nodes.keys().all(|id| selected.contains(id)) {
             let message = format!(
-                "this run replaces {}, which had another command, and is unfinished on {}",
+                "if it proceeds, this run replaces {}, which had another command, and is \
+                 unfinished on {}",
                 latest(nodes).describe(),
                 names(hosts, nodes)
             );
