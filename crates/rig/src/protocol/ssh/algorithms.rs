@@ -214,6 +214,8 @@ fn key_exchanges() -> Known<kex::Name> {
         .position(|name| *name == kex::DH_GEX_SHA256)
         .unwrap_or(usual.len());
     usual.splice(at..at, curves);
+    // Hardened servers may allow only the large groups. They are slow, so they come last.
+    usual.extend([kex::DH_G16_SHA512, kex::DH_G18_SHA512]);
     let all = kex::ALL_KEX_ALGORITHMS.iter().map(|name| **name);
     Known {
         usual,
