@@ -24,6 +24,8 @@ pub struct Row {
     pub has_mcr: bool,
     /// The packages of the distribution's own engine, each with the first major release that has it.
     pub(crate) own_engine: &'static [(u32, &'static str)],
+    /// The first major release whose own engine accepts default options for networks.
+    pub first_with_network_defaults: Option<u64>,
     /// Additional packages that the engine, MKE or launchpad requires.
     pub prerequisites: &'static [Prerequisite],
     /// Recent releases that are available in only a few channels.
@@ -176,6 +178,7 @@ const fn el(id: &'static str, name: &'static str, directory: &'static str) -> Ro
         directory,
         has_mcr: true,
         own_engine: &[],
+        first_with_network_defaults: None,
         prerequisites: EL,
         new_releases: EL_NEW_RELEASES,
         before_install: &[],
@@ -199,6 +202,7 @@ pub const ROWS: &[Row] = &[
         directory: "ubuntu",
         has_mcr: true,
         own_engine: &[(0, OWN_ENGINE)],
+        first_with_network_defaults: Some(24),
         prerequisites: APT,
         new_releases: &[NewRelease {
             release: "26.04",
@@ -227,6 +231,7 @@ pub const ROWS: &[Row] = &[
             (0, "apparmor"),
             (0, "ca-certificates"),
         ],
+        first_with_network_defaults: Some(13),
         prerequisites: APT,
         new_releases: &[],
         before_install: &[],
@@ -252,6 +257,7 @@ pub const ROWS: &[Row] = &[
         directory: "sles",
         has_mcr: true,
         own_engine: &[],
+        first_with_network_defaults: None,
         prerequisites: SLES,
         new_releases: &[NewRelease {
             release: "16",

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use config::PackageSource;
+use configurer::family::ROWS;
 use phase::HostId;
 use serde_json::{Value, json};
 
@@ -110,10 +111,9 @@ fn knows_setting(run: &Run, facts: &Facts) -> bool {
         PackageSource::Packages(packages) => packages.iter().any(|name| name == "docker-ce"),
         PackageSource::Distribution => {
             let os = &facts.system.os;
-            matches!(
-                (os.id.as_str(), major(&os.version)),
-                ("debian", Some(13..)) | ("ubuntu", Some(24..))
-            )
+            let row = ROWS.iter().find(|row| row.id == os.id);
+            let first = row.and_then(|row| row.first_with_network_defaults);
+            first.is_some_and(|first| major(&os.version) >= Some(first))
         }
     }
 }
