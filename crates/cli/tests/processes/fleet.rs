@@ -125,9 +125,13 @@ fn scripts_of_the_ci_guide_install_a_cluster_and_detect_no_drift() {
         echo 'echo \"$1\" >paged' >page.sh; chmod +x page.sh";
 
     let ran = run("", pipeline);
-    let monitored = run(pager, monitor);
+    let tolerant = run(pager, monitor);
+    let has_paged = up.path("paged").exists();
+    let strict = monitor.replace("launchpad status", "launchpad status --fail-on-warning");
+    let monitored = run(pager, &strict);
 
-    // The new cluster has no backup.
+    // The new cluster has no backup, which is a warning.
+    assert_eq!((tolerant.status.code(), has_paged), (Some(0), false));
     assert_eq!(monitored.status.code(), Some(1));
     let paged = std::fs::read_to_string(up.path("paged")).unwrap();
     assert!(paged.contains("warning"), "{paged}");
