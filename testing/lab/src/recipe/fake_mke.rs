@@ -1,6 +1,6 @@
 //! The files in the images of the fake MKE: the binary that cargo has built, and its shared libraries.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
@@ -16,9 +16,23 @@ pub(crate) async fn files(paths: &Paths) -> Result<Vec<(PathBuf, String)>> {
     let binary = other.map_or_else(|| paths.fake_mke(), PathBuf::from);
     let listed = Cmd::new("ldd").arg(&binary).run().await;
     let listed = listed.context("cannot read the fake MKE: build it with `./dev lab images`")?;
-    // Without `ld.so.cache`, the loader still searches the directories that these libraries come from.
     let words = listed.stdout.split_whitespace();
-    let libraries =
-        words.filter_map(|word| Some((word.into(), word.strip_prefix('/')?.to_owned())));
-    Ok(libraries.chain([(binary, "ucp".to_owned())]).collect())
+    let libraries: Vec<&Path> = words.map(Path::new).filter(|it| it.is_absolute()).collect();
+    let libc = libraries.iter().find(|it| it.ends_with("libc.so.6"));
+    let searched = libc.and_then(|it| it.parent());
+    let searched = searched.context("the fake MKE does not use glibc")?;
+    let mut files = vec![(binary, "ucp".to_owned())];
+    for library in libraries {
+        let name = library.file_name().unwrap_or_default();
+        // The binary names its loader by path. Without `ld.so.cache`, that loader searches the
+        // directory of libc, but not that of a compiler which has its own `libgcc_s`.
+        let place = if name.to_string_lossy().starts_with("ld-") {
+            library.to_owned()
+        } else {
+            searched.join(name)
+        };
+        let place = place.strip_prefix("/")?.to_string_lossy().into_owned();
+        files.push((library.to_owned(), place));
+    }
+    Ok(files)
 }
