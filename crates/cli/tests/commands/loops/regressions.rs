@@ -14,7 +14,7 @@ use crate::loops::damage::Harm;
 use crate::loops::event::{Event, FaultPlan, Work};
 use crate::loops::layout::{Layout, Machine, WITH_WINDOWS};
 use crate::loops::recovery::{self, Command};
-use crate::loops::trial;
+use crate::loops::{dependencies, trial};
 use crate::site::{Site, settle};
 
 const OPEN_RC: Layout = Layout {
@@ -496,4 +496,16 @@ fn a_crash_loop_continues_after_an_election() {
 
 fn assert_passes(result: Result<(), String>) {
     result.unwrap_or_else(|why| panic!("{why}"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_free_slot_is_not_used_while_an_evicted_pod_fails_on_a_changed_host() {
+    dependencies::run(31048).map(drop).unwrap();
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replica_must_outlive_a_late_crash_on_any_node() {
+    dependencies::run(31136).map(drop).unwrap();
 }

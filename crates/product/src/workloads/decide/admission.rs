@@ -177,7 +177,10 @@ impl Candidate<'_> {
                 // A free slot would pass the change on while its first node already shows trouble. A
                 // replica that never becomes ready does not exit, and cannot be told from a slow one.
                 let is_unready = self.ledger.statuses.has_returned(other) && node_entry.lacks(key);
-                let has_failed = entry.failures() > 0 || entry.dependency_outage.is_some();
+                // No wait watches the replacement of an evicted replica while its node is away.
+                let has_failed = entry.failures() > 0
+                    || entry.dependency_outage.is_some()
+                    || self.has_failing_replica(key);
                 if down.may_repair || has_failed || is_unready {
                     return Some(Obstacle::Queued(format!("{name} is changed first")));
                 }
@@ -223,6 +226,12 @@ impl Candidate<'_> {
     fn gets_change_of(&self, node_entry: &NodeEntry) -> Option<bool> {
         let recorded = node_entry.record.change.as_ref()?;
         Some(self.node.change.as_ref() == Some(recorded))
+    }
+
+    fn has_failing_replica(&self, key: &WorkloadKey) -> bool {
+        let workload = self.node.workloads.get(key);
+        let mut slots = workload.into_iter().flat_map(|it| it.slots.values());
+        slots.any(|slot| slot.is_pending() && slot.exits.iter().any(|exit| !exit.is_old))
     }
 
     fn is_pending_here(&self, key: &WorkloadKey) -> bool {

@@ -1,5 +1,6 @@
 //! Judges the open entries, closes those that are done, and decides how long to wait for the others.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -107,7 +108,17 @@ impl Ledger {
             relapse: None,
             ..entry.clone()
         });
+        let mut successors = BTreeSet::new();
+        if let Some(now) = now
+            && entry.failures() > 0
+            && !entry.has_inconclusive_failures()
+        {
+            let slots = now.slots.values();
+            let with_change = slots.filter(|slot| self.tests(slot, node_entry, now));
+            successors.extend(with_change.map(|slot| slot.node.as_str()));
+        }
         let case = Case {
+            successors,
             entry: forgotten.as_ref().unwrap_or(entry),
             node_ref: &node_entry.node_ref,
             baseline: &baseline.unwrap_or_default(),

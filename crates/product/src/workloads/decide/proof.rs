@@ -314,7 +314,7 @@ impl Ledger {
     }
 
     /// Returns whether a replica is ready, and has started after its node got the change of `doubted`.
-    fn tests(&self, slot: &Slot, doubted: &NodeEntry, now: &Workload) -> bool {
+    pub(super) fn tests(&self, slot: &Slot, doubted: &NodeEntry, now: &Workload) -> bool {
         let Some((task, own)) = slot
             .ready
             .as_ref()

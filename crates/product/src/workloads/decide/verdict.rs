@@ -52,6 +52,8 @@ pub(crate) struct Case<'a> {
     pub(crate) baseline: &'a Baseline,
     /// The entries of the workload in the other records, and whether their nodes are away.
     pub(crate) others: Vec<(&'a Entry, &'a NodeRef, bool)>,
+    /// The nodes with the same change that have new replicas. The swarm tries them after five failures.
+    pub(crate) successors: BTreeSet<&'a str>,
     /// The tasks that downtimes have stopped.
     pub(crate) stopped: &'a BTreeSet<String>,
     pub(crate) seen: Seen<'a>,
@@ -216,8 +218,9 @@ impl Case<'_> {
 
     fn is_distrusted(&self, now: &Workload, slot: &Slot) -> bool {
         let mut relapse = self.entry.relapse.iter();
-        let is_suspect =
-            self.is_here(now, slot) || relapse.any(|one| one.nodes.contains(&slot.node));
+        let is_suspect = self.is_here(now, slot)
+            || self.successors.contains(&*slot.node)
+            || relapse.any(|one| one.nodes.contains(&slot.node));
         is_suspect && !has_outlived(now, slot, self.entry)
     }
 
