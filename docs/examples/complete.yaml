@@ -124,6 +124,7 @@ spec:
     # additionalRuntimes: nvidia            # no effect
     # defaultRuntime: runc                  # no effect
     # installScriptRemoteDirLinux: /tmp     # no effect
+    # installURLWindowsAllowUnsigned: true  # no effect
     # forceUpgrade: true                    # no effect
     # installRecommends: true               # no effect
 

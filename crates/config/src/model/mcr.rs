@@ -226,6 +226,13 @@ fn decode_channel(fields: &mut Fields<'_>) -> Channel {
     });
     let installer_sha256 = fields.take("installURLWindowsChecksum");
     let installer_sha256 = installer_sha256.and_then(|value| sha256(&value));
+    if let Some(value) = fields.take("installURLWindowsAllowUnsigned")
+        && value.boolean() == Some(false)
+    {
+        let message = "launchpad does not verify the signature of the Windows installer";
+        let warning = value.warning_key(Code::WithoutEffect, message);
+        value.add(warning.hint("set `installURLWindowsChecksum` to verify its content"));
+    }
     let license = fields.take("license").and_then(|value| value.secret());
     let prune = fields.switch("prune");
     Channel {

@@ -98,6 +98,13 @@ pub(crate) static MCR: Block = Block {
             "packages come from `repoURL`",
         )
         .example("/tmp"),
+        without_effect(
+            "installURLWindowsAllowUnsigned",
+            Kind::Switch,
+            "no signature is verified; use `installURLWindowsChecksum`",
+        )
+        .needs(Stack::Mke)
+        .example("true"),
         without_effect("forceUpgrade", Kind::Switch, "use `spec.update.mcr`").example("true"),
         without_effect(
             "installRecommends",

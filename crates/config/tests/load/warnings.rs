@@ -365,6 +365,18 @@ fn warns_about_keys_that_have_no_effect() {
 }
 
 #[test]
+fn only_a_demand_for_a_signed_windows_installer_is_a_warning() {
+    for (value, count) in [("true", 0), ("false", 1)] {
+        let key = format!("installURLWindowsAllowUnsigned: {value}");
+
+        let found = warnings(&Machine::default(), &document("", &key, "", ""));
+
+        assert_eq!(found.len(), count, "{found:?}");
+        assert!(found.iter().all(|one| one.contains("Checksum")));
+    }
+}
+
+#[test]
 fn unknown_replica_ids_values_fall_back_to_random() {
     let spec = |word: &str| format!("msr: {{version: 2.9.28, replicaIDs: {word}}}");
     for (word, hint) in [

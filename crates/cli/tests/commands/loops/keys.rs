@@ -166,6 +166,7 @@ const WITHOUT_ROW: &[(&str, &str)] = &[
     ("it concerns only files on this machine", "spec.backup backup.*"),
     ("it only affects the connection", "host.ssh host.openSSH host.winRM host.localhost ssh.* openSSH.* winRM.* localhost.*"),
     ("it applies to the engines that later runs install on Windows", "mcr.installURLWindows mcr.installURLWindowsChecksum"),
+    ("nothing reads it, and loading the file warns about `false`", "mcr.installURLWindowsAllowUnsigned"),
     (
         "nothing reads it, and loading the file warns about it",
         "mcr.additionalRuntimes mcr.defaultRuntime mcr.installScriptRemoteDirLinux mcr.forceUpgrade mcr.installRecommends",
