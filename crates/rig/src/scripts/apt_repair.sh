@@ -1,5 +1,6 @@
 
-export DEBIAN_FRONTEND=noninteractive LC_ALL=C
+# needrestart would restart services that have nothing to do with these packages.
+export DEBIAN_FRONTEND=noninteractive LC_ALL=C NEEDRESTART_SUSPEND=1
 # Prints NAME=VERSION of the packages whose unpacking was interrupted.
 half_unpacked() {
   dpkg-query -W -f '${Status} ${binary:Package}=${Version}\n' 2>/dev/null |
