@@ -107,7 +107,7 @@ impl Finding {
         }
     }
 
-    pub(crate) fn into_failure(self, roster: &Roster) -> Failure {
+    pub fn into_failure(self, roster: &Roster) -> Failure {
         Failure {
             host: self.host.map(|host| roster.name(host).to_owned()),
             hint: self.hint,

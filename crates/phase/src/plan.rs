@@ -218,6 +218,9 @@ impl PlannedStep {
     }
 }
 
+/// Precedes the name of a package in the [`Prediction`] of its version.
+pub const PACKAGES: &str = "packages.";
+
 /// A fact of a host before and after a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prediction {

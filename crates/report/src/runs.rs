@@ -13,6 +13,7 @@ use phase::{Ending, Envelope};
 
 use crate::page::History;
 use crate::page::changes::summary;
+use crate::page::packages::Install;
 use crate::page::read::lines;
 
 /// A run that has a directory on disk.
@@ -39,6 +40,8 @@ pub struct RunSummary {
     pub operator: Option<String>,
     /// The changes in one line.
     pub summary: String,
+    /// What `patch` has installed.
+    pub installs: Vec<Install>,
 }
 
 /// The groups of runs that are listed and retained separately.
@@ -139,6 +142,7 @@ impl StoredRun {
                 .as_ref()
                 .and_then(|run| run.operator.clone()),
             summary: summary(&history),
+            installs: Install::all(&history),
         })
     }
 

@@ -423,6 +423,10 @@ impl<'a> Reader<'a> {
         self.add("/proc/1/comm", comm, 0o444, 0, 0);
         let line = Kind::File(Content::from("/sbin/init\0"));
         self.add("/proc/1/cmdline", line, 0o444, 0, 0);
+        let maps = "7f3a5c226000-7f3a5c37b000 r-xp 00026000 fe:01 1835    \
+                    /usr/lib/x86_64-linux-gnu/libc.so.6\n";
+        self.add("/proc/1/maps", Kind::File(Content::from(maps)), 0o400, 0, 0);
+        self.add("/proc/1/root", Kind::Link(Arc::from("/")), 0o777, 0, 0);
         self.add("/run/dbus/system_bus_socket", Kind::Socket, 0o666, 0, 0);
         let forward = Kind::File(Content::from("1\n"));
         self.add("/proc/sys/net/ipv4/ip_forward", forward, 0o644, 0, 0);

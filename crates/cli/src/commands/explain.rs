@@ -205,6 +205,9 @@ fn guide(check: CheckId) -> &'static str {
         BackupReused => "backups.md#backups-before-upgrades",
         EmptyInstall | EarlierBackups => "recovery.md#restore-after-a-fresh-install",
         RebootNeeded => "patching.md#reboots",
+        KeptBack | OpenFiles => "patching.md#what-is-installed",
+        PatchAge => "patching.md#show-that-hosts-are-patched",
+        OtherUpdater => "upkeep.md",
         MixedSystems | Reboot | ScheduledShutdown | EngineChannel | EngineMajor => {
             "patching.md#reboot-hosts-or-run-a-command"
         }

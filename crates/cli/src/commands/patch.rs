@@ -2,14 +2,19 @@
 
 use clap::Args;
 use config::Reads;
+use jiff::Timestamp;
 use phase::Ending;
 use product::commands::patch::patch;
-use product::maintenance::patch::{findings, results};
+use product::maintenance::patch::{overview, results, verdict};
 use product::run::{Job, PatchJob};
+use report::Table;
+use serde_json::json;
 
 use super::rollout::RolloutOptions;
 use crate::error::{self, CliError};
 use crate::input::configuration;
+use crate::options::OutputFormat;
+use crate::output;
 use crate::run::{outcome, session};
 use crate::world::World;
 
@@ -40,15 +45,51 @@ pub(crate) async fn run(world: &mut World, arguments: &PatchArguments) -> Result
     let phases = |connecting| patch(stack, connecting);
     let finished = session::run(world, &request, config, phases).await?;
     if finished.report.ending == Ending::Planned {
-        outcome::print_plan(world, &finished, &options.print)?;
+        let rows = overview::rows(&finished.run);
+        if options.print.output == OutputFormat::Json {
+            let mut plan = report::plan::to_json(&finished.report.plan, finished.titles());
+            plan["updates"] = json!(rows);
+            world.print(&output::pretty(&plan))?;
+            outcome::explain_plan(world, &finished);
+        } else {
+            if !rows.is_empty() {
+                world.print(&format!("{}\n", table(&rows).to_text()))?;
+            }
+            outcome::print_plan(world, &finished, &options.print)?;
+        }
     }
     for line in results::summary(&finished.run) {
         world.inform(&line);
     }
     let status = outcome::conclude(world, &finished, &options.print)?;
-    // The plan has no steps for that host, but it is not up to date. A real run fails.
-    if status == error::DONE && findings::left_out(&finished.run).is_some() {
+    // The plan has no steps for such a host, but it is not up to date. A real run fails.
+    if status == error::DONE && !verdict::unpatched(&finished.report.hosts).is_empty() {
         return Ok(error::PENDING);
     }
     Ok(status)
+}
+
+fn table(rows: &[overview::Row]) -> Table {
+    let mut table = Table::new([
+        "HOST",
+        "KERNEL",
+        "LAST_PATCH",
+        "PENDING",
+        "HELD",
+        "INACTIVE",
+    ]);
+    for row in rows {
+        let last = row
+            .last_patch
+            .and_then(|it| Timestamp::from_second(it).ok());
+        table.row([
+            Some(row.host.clone()),
+            Some(row.kernel.clone()),
+            last.map(|time| time.strftime("%Y-%m-%d").to_string()),
+            Some((row.pending + row.kept_back.len()).to_string()),
+            Some(row.held.len().to_string()),
+            (!row.inactive.is_empty()).then(|| row.inactive.join("; ")),
+        ]);
+    }
+    table
 }

@@ -192,6 +192,8 @@ fn table(world: &World, runs: &[&StoredRun]) -> String {
 
 fn data(run: &StoredRun) -> serde_json::Value {
     let glance = glance(run);
+    let installs = glance.iter().flat_map(|glance| &glance.installs);
+    let packages: Vec<_> = installs.flat_map(|install| install.packages()).collect();
     json!({
         "id": run.id,
         "started_at": run.started_at.to_string(),
@@ -203,6 +205,7 @@ fn data(run: &StoredRun) -> serde_json::Value {
         "hosts": glance.as_ref().map(|glance| &glance.changed),
         "operator": glance.as_ref().map(|glance| &glance.operator),
         "summary": glance.as_ref().map(|glance| &glance.summary),
+        "packages": packages,
         "reads_only": run.reads_only(),
         "directory": run.directory,
     })

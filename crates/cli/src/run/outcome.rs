@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use phase::event::NextCommand;
 use phase::{Domain as _, Ending, Failure};
+use product::maintenance::patch::overview;
 use product::maintenance::patch::results::{self, Patched};
 use product::run::ClusterDomain;
 use serde::Serialize;
@@ -38,6 +39,9 @@ pub(crate) struct Outcome {
     /// What `patch` has done, by host.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     patched: BTreeMap<String, Patched>,
+    /// The packages whose update `patch` has left on purpose, by host.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    held: BTreeMap<String, Vec<String>>,
     pub(crate) directory: Option<String>,
     plan: Option<Value>,
     earlier_plans: Vec<Value>,
@@ -74,6 +78,7 @@ impl Outcome {
             next: fold.next().to_vec(),
             backups: ended.map(|ended| ended.backups.clone()).unwrap_or_default(),
             patched: results::by_host(&finished.run),
+            held: overview::held(&finished.run),
             directory: directory.map(|path| path.display().to_string()),
             plan: None,
             earlier_plans: Vec::new(),
@@ -117,6 +122,7 @@ impl Outcome {
             next: Vec::new(),
             backups: Vec::new(),
             patched: BTreeMap::new(),
+            held: BTreeMap::new(),
             directory: None,
             plan: None,
             earlier_plans: Vec::new(),
@@ -164,8 +170,14 @@ pub(crate) fn print_plan(
         plan.to_mut().warnings.clear();
     }
     output::print_steps(world, &plan, finished.titles(), print)?;
+    explain_plan(world, finished);
+    Ok(())
+}
+
+/// Says what the printed plan does not show.
+pub(crate) fn explain_plan(world: &mut World, finished: &Finished) {
     // A plan with steps has this among its notices.
-    if plan.steps.is_empty()
+    if finished.report.plan.steps.is_empty()
         && let Some(notice) = product::workloads::unfinished_notice(&finished.report.hosts)
     {
         world.inform(&notice);
@@ -186,5 +198,4 @@ pub(crate) fn print_plan(
             "warning: this plan is partial: {hosts} missing{consequence}"
         ));
     }
-    Ok(())
 }

@@ -11,6 +11,7 @@ use rig::{Command, Effect};
 
 use super::mcr::{self, TIMEOUT};
 use super::transaction::{self, LIST_ZYPPER, RESOLVE_APT, RESOLVE_DNF};
+use super::updates::{Transaction, UnexpectedAnswer};
 use super::{Linux, offline};
 use crate::action::Action;
 use crate::owned::Owned;
@@ -109,7 +110,7 @@ impl Download {
         actions
     }
 
-    /// Returns the command that shows what the install would change, for [`Self::resolved_engine`].
+    /// Returns the command that shows what the install would change, for [`Self::parse_resolved`].
     pub fn resolve(&self, installed: &Packages) -> Option<Command> {
         if self.origin == Origin::Bundle {
             return self.linux.resolve_received(&self.directory, installed);
@@ -131,9 +132,11 @@ impl Download {
         Some(transaction::command(script, &arguments))
     }
 
-    /// Returns the version of the engine's package that the install would bring, if it brings one.
-    pub fn resolved_engine<'o>(&self, output: &'o str) -> Option<&'o str> {
-        transaction::engine(self.manager(), output)
+    /// # Errors
+    ///
+    /// Fails if the packages in the output do not match its summary.
+    pub fn parse_resolved(&self, output: &str) -> Result<Transaction, UnexpectedAnswer> {
+        transaction::parse(self.manager(), output)
     }
 
     /// Marks the download as complete.

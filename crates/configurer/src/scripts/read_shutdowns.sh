@@ -1,8 +1,8 @@
 # Prints a line for each pending shutdown, and for each command that a transient timer will run.
 [ "$(systemctl is-system-running 2>/dev/null)" != stopping ] || echo stopping
-# The files of systemd-logind and of sysvinit. `shutdown -k` only sends warnings.
+# The files of systemd-logind and of sysvinit.
 for file in /run/systemd/shutdown/scheduled /run/shutdown.pid; do
-  if [ -e "$file" ] && ! grep -q '^MODE=dry-' "$file"; then
+  if [ -e "$file" ]; then
     printf 'shutdown %s\n' "$(head -n 1 "$file")"
   fi
 done

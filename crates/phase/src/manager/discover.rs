@@ -255,7 +255,15 @@ impl<D: Domain> Manager<D> {
             Mode::Plan => usize::MAX,
             Mode::Observe | Mode::Run => options.allow_unreachable.saturating_sub(already_excluded),
         };
-        for (host, failure) in failed {
+        let required = || {
+            failed
+                .iter()
+                .filter(|(it, _)| !D::is_optional(&cx.run, **it))
+        };
+        let needed = already_excluded + required().count();
+        let has_way_around = options.mode == Mode::Run
+            && required().all(|(it, why)| why.unreachable && D::may_be_excluded(&cx.run, *it));
+        for (host, mut failure) in failed {
             let name = cx.roster.name(host);
             if D::is_optional(&cx.run, host) {
                 let cause = failure.causes.last().unwrap_or(&failure.message);
@@ -270,6 +278,17 @@ impl<D: Domain> Manager<D> {
                 });
                 outcome.report.excluded.push((host, failure));
             } else {
+                if has_way_around {
+                    let way = format!(
+                        "continue without it, pass `--allow-unreachable {needed}`; a rollout then needs \
+                         a `--concurrency` of at least {}",
+                        needed + 1
+                    );
+                    failure.hint = Some(match failure.hint {
+                        Some(hint) => format!("{hint}. To {way}"),
+                        None => format!("to {way}"),
+                    });
+                }
                 cx.emit(Event::Failed {
                     failure: failure.clone(),
                 });

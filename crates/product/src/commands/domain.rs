@@ -216,7 +216,7 @@ impl Domain for ClusterDomain {
         completeness::conclude(cx)?;
         agenda::half_changed::conclude(cx, hosts)?;
         withheld::conclude(cx)?;
-        patch::findings::left_out(&cx.run).map_or(Ok(()), Err)
+        Box::pin(patch::verdict::conclude(cx, hosts)).await
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {

@@ -16,6 +16,7 @@ use serde_json::Value;
 use crate::check_id::CheckId;
 use crate::engine::package_checks::with_module_hint;
 use crate::engine::versions::{is_older_than_channel, outdated};
+use crate::engine::{configure_mcr, open_files};
 use crate::facts::Facts;
 use crate::host::actions::{execute, execute_with_progress};
 use crate::host::upload::{Input, UploadProgress, upload};
@@ -238,10 +239,22 @@ async fn require_new_engine(
         )
         .or_hint(HINT)
     })?;
-    let text = output.stdout_text();
+    let resolved = download.parse_resolved(&output.stdout_text());
+    let resolved = resolved.map_err(|error| {
+        let failure = Failure::new("cannot find out which engine the upgrade would install");
+        failure
+            .caused_by(&error)
+            .hint("please report this, with the log of the run")
+    })?;
+    let settings = configure_mcr::planned_text(&cx.run, id, facts);
+    let version = |name: &str| installed.get(name).map(String::as_str);
+    if let Some(found) = open_files::finding(id, &resolved, version, settings.as_deref()) {
+        cx.warn_of(found.id, Some(id), found.message, found.hint.as_deref());
+    }
+    let engine = resolved.updates.get(mcr::ENGINE).map(|it| it.to.as_str());
     let newest = facts.probed.newest_engine.as_deref();
     let is_new = |version: &str| !is_older_than_channel(&cx.run, version, newest);
-    let outcome = match (download.resolved_engine(&text), installed.get(mcr::ENGINE)) {
+    let outcome = match (engine, installed.get(mcr::ENGINE)) {
         (Some(resolved), _) if is_new(resolved) => return Ok(()),
         // An interrupted run has installed the package, and the engine has not restarted since.
         (None, Some(kept)) if is_new(kept) => return Ok(()),

@@ -16,6 +16,7 @@ pub mod install_mcr_license;
 pub(crate) mod networks;
 pub(crate) mod next_start;
 pub(crate) mod offers;
+pub(crate) mod open_files;
 pub(crate) mod own_packages;
 pub(crate) mod package_checks;
 pub mod probe_sources;

@@ -49,10 +49,16 @@ pub(crate) fn with_hint(
             hint_for(text, path, configured, &output),
             start,
         )),
-        None if output.contains("Failed to start docker.service") => failed_start::explain(failure),
+        None if contains_any(&output, FAILED_UNIT) => failed_start::explain(failure),
         None => failure,
     }
 }
+
+/// The journal often has the unit's description in place of its name, but `systemctl` has the name.
+const FAILED_UNIT: &[&str] = &[
+    "Failed to start docker.service",
+    "Job for docker.service failed",
+];
 
 /// Returns the last journal line that explains why the engine failed to start.
 fn error_message(output: &str) -> Option<&str> {

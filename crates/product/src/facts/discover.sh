@@ -8,7 +8,7 @@
 # $5 names of the containers of installers; what they install has names that begin with them
 # $6 port of a replica of MSR
 # $7 only for `status`: seconds to wait for the engine, instead of 20; also prints the internal certificates,
-#    IP forwarding, the signs of a pending reboot, and the space for logs and updates.
+#    IP forwarding, whether updates are in effect, and the space for logs and updates.
 #    Or `table`, for `describe hosts`: prints only the name, system, addresses, engine and swarm of the host
 # $8 paths of `files`, one on each line
 #
@@ -49,6 +49,8 @@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:$PATH
 export LC_ALL PATH
 nl='
 '
+# Only `status` gets the real function, in place of this line.
+signs() { :; }
 # Prints a part: $1 its name, $2 its status; its output is in `text`.
 say() {
   printf '%s %s %s\n' "$mark" "$1" "$2"
@@ -216,12 +218,8 @@ if [ -n "$all" ]; then
   done
   [ -z "$text" ] || say k0s 0
   if [ -n "$brief" ]; then
-    # The flags of apt and zypper, and the installed kernels. Debian often writes no flag.
-    text=
-    for place in /run/reboot-required /run/reboot-needed /boot/vmlinu[xz]-* /boot/Image-*; do
-      [ ! -f "$place" ] || text=$text${text:+$nl}$place
-    done
-    say reboot-signs 0
+    text=$(signs "$patience" 2>/dev/null)
+    say update-signs 0
     # Where logs and updates go.
     set --
     text=

@@ -1,5 +1,6 @@
 //! The command that runs the discovery script.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use rig::privilege::Privilege;
@@ -10,6 +11,9 @@ use crate::tool::TOOLS;
 
 /// The script documents its arguments in its header.
 const SCRIPT: &str = include_str!("discover.sh");
+
+static BRIEF_SCRIPT: LazyLock<String> =
+    LazyLock::new(|| SCRIPT.replace("signs() { :; }\n", configurer::updates::SIGNS));
 
 /// Timeout for the whole script. Each part also has its own timeout.
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -72,6 +76,10 @@ impl Sudo {
 impl Discovery<'_> {
     /// Returns the discovery command. [`parse`](crate::facts::parse::parse) reads its output.
     pub fn command(&self) -> Command {
+        self.running(SCRIPT)
+    }
+
+    fn running(&self, script: &'static str) -> Command {
         let mode = match self.sudo {
             Sudo::Detect => "detect",
             Sudo::Override => "override",
@@ -79,7 +87,7 @@ impl Discovery<'_> {
             Sudo::Never => "no-sudo",
         };
         let installers: Vec<&str> = TOOLS.iter().map(|tool| tool.container).collect();
-        let command = Command::script(SCRIPT, Effect::Read)
+        let command = Command::script(script, Effect::Read)
             .on_windows(configurer::windows::discovery())
             .args([self.mark, mode])
             .arg(
@@ -107,7 +115,8 @@ impl Discovery<'_> {
     /// Like [`Discovery::command`], but each query of the engine ends after `limit`, and the
     /// certificates of the swarm are read.
     pub fn brief_command(&self, limit: Duration) -> Command {
-        self.command().arg(limit.as_secs().max(1).to_string())
+        self.running(&BRIEF_SCRIPT)
+            .arg(limit.as_secs().max(1).to_string())
     }
 
     /// Like [`Discovery::command`], but Linux hosts print only what `describe hosts` shows. All

@@ -28,9 +28,9 @@ pub struct System {
     /// As printed by `uname -m`.
     pub architecture: String,
     pub kernel: String,
-    /// The files in `/run` that ask for a reboot, and the kernels in `/boot`. Only `status` asks.
+    /// Whether the updates are in effect. Only `status` asks.
     #[serde(skip)]
-    pub reboot_signs: Vec<String>,
+    pub update_signs: configurer::updates::Signs,
     /// The short host name.
     pub hostname: String,
     pub fqdn: Option<String>,

@@ -14,6 +14,7 @@
 //! | `etcd`, `license` | alarms, members and size; expiry |
 //! | `services` | services that are dead, or lack replicas |
 //! | `other_run` | what a run that holds the lock explains |
+//! | `updates` | needed reboots, other updaters, the age of the last patch |
 //! | `unknown` | why something is unknown |
 //! | `groups` | how many managers and replicas may fail |
 //! | `versions`, `certificates`, `backups` | version skew, expiry, the age of the last backup |
@@ -31,6 +32,7 @@ mod products;
 mod services;
 mod survey;
 mod unknown;
+mod updates;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -78,6 +80,8 @@ pub struct Status {
     /// The days until the first certificate of each kind expires.
     pub certificate_days: BTreeMap<&'static str, i64>,
     pub last_backup: Option<Backup>,
+    /// The oldest of the hosts' last patches, in seconds since the Unix epoch.
+    pub last_patch: Option<i64>,
     /// `None` if no member answers.
     pub etcd: Option<Etcd>,
     /// `None` if no manager reports it.
@@ -114,6 +118,7 @@ impl Status {
         let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
+        let last_patch = updates::check(hosts, now, &mut problems);
         let last_backup = backups::check(hosts, now, &mut problems);
         let oldest = |product: &str| Version::parse(versions.get(product)?.first()?).ok();
         let releases = &hosts.run.inputs.compatibility;
@@ -141,6 +146,7 @@ impl Status {
             versions,
             certificate_days,
             last_backup,
+            last_patch,
             is_identified: Catalogue::of(hosts).is_identified(),
             problems: problems.sorted(),
             unknown: Vec::new(),

@@ -5,7 +5,6 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use config::{Suggest, Version};
-use configurer::updates::Reason;
 
 use super::problem::Problems;
 use crate::check_id::CheckId;
@@ -46,7 +45,6 @@ pub(super) fn check(
     ];
     beyond_channel(hosts, problems);
     awaiting_restart(hosts, problems);
-    awaiting_reboot(hosts, problems);
     split_encryption(hosts, problems);
     let hint = run_hint(run, Suggest::Plan);
     let (mut all, unlisted) = (BTreeMap::new(), unlisted_nodes(hosts));
@@ -118,30 +116,6 @@ fn awaiting_restart(hosts: &Hosts, problems: &mut Problems<'_>) {
             problems.push(CheckId::EngineOutdated.warning(id, &message, hint));
         }
     }
-}
-
-/// Warns about hosts that ask for a reboot, or that run an older kernel than they have.
-fn awaiting_reboot(hosts: &Hosts, problems: &mut Problems<'_>) {
-    for (id, facts) in hosts.facts() {
-        if let Some(reason) = reboot_reason(&facts.system.reboot_signs, &facts.system.kernel) {
-            let message = format!("the host needs a reboot: {reason}");
-            let hint = format!(
-                "run `{}`, which also installs updates. If the host has been rebooted, check its \
-                 boot loader",
-                hosts.run.config.command_line(Suggest::Patch)
-            );
-            problems.push(CheckId::RebootNeeded.warning(id, message, hint));
-        }
-    }
-}
-
-fn reboot_reason(signs: &[String], running: &str) -> Option<Reason> {
-    let kernels = signs.iter().filter_map(|path| {
-        let (_, version) = path.strip_prefix("/boot/")?.split_once('-')?;
-        Some(version)
-    });
-    let flag = signs.iter().find(|path| path.starts_with("/run/"));
-    Reason::kernel(kernels, running).or_else(|| flag.cloned().map(Reason::Requested))
 }
 
 /// Warns if the nodes identify the keys of encrypted overlay networks in different ways. Their tasks

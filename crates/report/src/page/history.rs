@@ -4,9 +4,10 @@
 //! only the last output lines of failed commands are kept.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use phase::event::SETTINGS_REVERTED;
-use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
+use phase::plan::{KNOWN_AFTER_APPLY, PACKAGES, Prediction};
 use phase::{Effect, Envelope, Event, LossKind, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
@@ -83,6 +84,8 @@ pub struct Work {
     pub ok: Option<bool>,
     /// Whether the run has undone the change after a failure.
     pub(super) is_reverted: bool,
+    /// The versions of the packages that the step changes.
+    pub(super) packages: Arc<[Prediction]>,
     write: Write,
 }
 
@@ -456,6 +459,18 @@ impl History {
         first.or_insert_with(|| (at_ms, short(message)));
     }
 
+    /// Shares the list with an earlier step that has the same, as most hosts of a large cluster do.
+    fn packages_of(&self, step: &PlannedStep) -> Arc<[Prediction]> {
+        let all = step.predicts.iter();
+        let packages: Vec<_> = all
+            .filter(|it| it.fact.starts_with(PACKAGES))
+            .cloned()
+            .collect();
+        let mut earlier = self.work.iter().rev().map(|work| &work.packages);
+        let same = earlier.find(|list| ***list == *packages);
+        same.map_or_else(|| packages.into(), Arc::clone)
+    }
+
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         let key = (step.phase.clone(), step.host.clone());
         self.open.insert(key, self.work.len());
@@ -483,8 +498,10 @@ impl History {
         } else {
             Write::AtOnce
         };
+        let packages = self.packages_of(step);
         self.work.push(Work {
             step: kept,
+            packages,
             from_ms: at_ms,
             to_ms: None,
             ok: None,

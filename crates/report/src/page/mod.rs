@@ -16,6 +16,7 @@
 //! | `chart` | draws rows of bars as SVG |
 //! | `clock` | clock times |
 //! | `effects` | disruptions, versions, the plan |
+//! | `packages` | the versions that `patch` has installed |
 //! | `hosts` | the host table |
 //! | `alike` | groups equivalent steps of different hosts |
 
@@ -28,6 +29,7 @@ mod headline;
 pub mod history;
 mod hosts;
 mod markup;
+pub mod packages;
 mod problems;
 pub mod read;
 pub mod releases;
@@ -83,6 +85,7 @@ pub fn html(history: &History, circumstances: RunStatus) -> String {
         problems::write_left(&mut page, history);
         effects::write(&mut page, history);
         hosts::write(&mut page, history);
+        packages::write(&mut page, history);
         problems::write_warnings(&mut page, history);
         effects::write_plan(&mut page, history);
     }

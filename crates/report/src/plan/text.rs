@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use phase::fold::some;
-use phase::plan::Edit;
+use phase::plan::{Edit, PACKAGES, Prediction};
 use phase::step::{CLUSTER, REQUESTED};
 use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind, Warning};
 use serde_json::Value;
@@ -23,6 +23,7 @@ const HANGING: &str = "  ";
 pub fn text(plan: &PlanReport, titles: &Titles, style: Style, detail: Detail) -> String {
     let mut page = Page {
         lines: Vec::new(),
+        updates: HashMap::new(),
         titles,
         style,
         detail,
@@ -67,6 +68,8 @@ struct Group<'a> {
 
 struct Page<'a> {
     lines: Vec<String>,
+    /// The first host with each list of updates.
+    updates: HashMap<Vec<String>, String>,
     titles: &'a Titles,
     style: Style,
     detail: Detail,
@@ -164,11 +167,31 @@ impl Page<'_> {
                 self.painted(indent, Tone::Faint, &format!("on failure: {cleanup}"));
             }
             if self.detail == Detail::Full {
-                for one in &step.predicts {
-                    let text = format!("{}: {} → {}", one.fact, fact(&one.from), fact(&one.to));
-                    self.painted(indent, Tone::Faint, &text);
-                }
+                self.predictions(indent, step);
             }
+        }
+    }
+
+    fn predictions(&mut self, indent: usize, step: &PlannedStep) {
+        let line =
+            |one: &Prediction| format!("{}: {} → {}", one.fact, fact(&one.from), fact(&one.to));
+        let (packages, others): (Vec<_>, Vec<_>) = step
+            .predicts
+            .iter()
+            .partition(|one| one.fact.starts_with(PACKAGES));
+        let mut lines: Vec<String> = packages.into_iter().map(line).collect();
+        // Most hosts get the same updates, and there may be hundreds.
+        if lines.len() > 1 {
+            let first = self
+                .updates
+                .entry(lines.clone())
+                .or_insert_with(|| step.host.clone());
+            if *first != step.host {
+                lines = vec![format!("packages: the same versions as on {first}")];
+            }
+        }
+        for text in others.into_iter().map(line).chain(lines) {
+            self.painted(indent, Tone::Faint, &text);
         }
     }
 

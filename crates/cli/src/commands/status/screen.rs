@@ -141,6 +141,11 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
         ]);
     }
     all.push(("Last backup", backup));
+    all.extend(
+        status
+            .last_patch
+            .map(|time| ("Last patch", age(now - time))),
+    );
     all
 }
 

@@ -10,6 +10,7 @@ mod inactive_workers;
 mod mounts;
 mod overlay;
 mod patch;
+mod patch_results;
 pub(crate) mod resume;
 pub(crate) mod roll;
 mod smoke_tests;

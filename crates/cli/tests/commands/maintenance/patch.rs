@@ -8,12 +8,12 @@ use crate::*;
 
 const HOSTS: [&str; 3] = ["m1", "w1", "w2"];
 
-async fn swarm() -> Site {
+pub(super) async fn swarm() -> Site {
     Site::installed_as(Kind::Debian13, &HOSTS, &[], &[]).await
 }
 
 /// Returns the hosts on which a script of an update has created `/root/updated`.
-fn updated(site: &Site) -> Vec<&'static str> {
+pub(super) fn updated(site: &Site) -> Vec<&'static str> {
     let has_file = |name: &&str| {
         let id = site.id(name);
         site.fleet
@@ -103,18 +103,26 @@ async fn a_new_major_version_of_the_engine_needs_the_flag() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kernel_that_does_not_start_costs_one_reboot() {
+async fn a_kernel_that_does_not_start_costs_one_reboot_and_fails_each_run() {
     let site = swarm().await;
     // Simulated hosts always start the same kernel.
     site.on("w1", "mkdir -p /boot && touch /boot/vmlinuz-99.1.0-1-amd64")
         .await;
     let before = boot_ids(&site);
 
-    site.expect("patch --yes", 0).await;
+    let first = site.expect("patch --yes", 1).await;
     assert_eq!(rebooted(&site, &before), ["w1"]);
+    let before = boot_ids(&site);
+    let second = site.expect("patch --yes", 1).await;
+    let status = site.expect("status --all", 0).await;
 
-    let again = site.expect("patch --dry-run", 0).await;
-    assert_has(&again.stderr, "after a reboot, the kernel 99.1.0-1-amd64");
+    for text in [first.stderr, second.stderr, status.stdout] {
+        assert_has(&text, "after a reboot, the kernel 99.1.0-1-amd64");
+    }
+    site.expect("patch --dry-run", 3).await;
+    site.expect("patch --yes --skip-check reboot-needed", 0)
+        .await;
+    assert!(rebooted(&site, &before).is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,15 +155,17 @@ async fn the_own_host_is_left_out_and_fails_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_windows_worker_is_skipped_and_the_engine_of_a_channel_stays() {
+async fn a_windows_worker_fails_the_run_at_its_end_and_the_engine_of_a_channel_stays() {
     let site = Site::installed_with_windows(&HOSTS, "w2").await;
     site.fleet.offer_update("libc6", "");
     site.fleet.offer_update("docker-ee", "touch /root/updated");
     let before = boot_ids(&site);
 
-    let ran = site.expect("patch --yes", 0).await;
+    let ran = site.expect("patch --yes", 1).await;
+    site.expect("patch --yes --only !w2", 0).await;
 
     assert_has(&ran.stderr, "w2: the host is not patched");
+    assert_has(&ran.stderr, "--only '!w2'");
     assert_eq!(rebooted(&site, &before), ["m1", "w1"]);
     assert!(updated(&site).is_empty());
 }

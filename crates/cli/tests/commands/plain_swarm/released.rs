@@ -168,7 +168,8 @@ async fn a_reboot_that_has_not_helped_is_not_repeated() {
 
         copy(&site, release, "reboot-reasons", "w1", "/var/lib/launchpad").await;
 
-        expect(&site, &["patch", "--dry-run"], 0).await;
+        let ran = expect(&site, &["patch", "--dry-run"], 3).await;
+        assert_has(&ran.stdout, "Nothing to do");
     }
 }
 

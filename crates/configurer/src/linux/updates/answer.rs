@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rig::packages::Manager;
 
-use super::Transaction;
+use super::{Signs, Transaction, is_kernel};
 
 /// The space that a kernel needs in `/boot` if there is no other to compare it with.
 const SMALLEST_KERNEL_KIB: u64 = 32 * 1024;
@@ -34,9 +34,7 @@ pub struct State {
     pub installed: Arc<BTreeMap<String, BTreeSet<String>>>,
     /// The packages whose installation has failed or was interrupted, with their versions.
     pub unfinished: BTreeMap<String, String>,
-    system: Vec<String>,
-    /// The id of the boot that launchpad has last ended, and the keys of the reasons.
-    pub(super) before_reboot: Vec<String>,
+    pub signs: Signs,
 }
 
 /// The state of the install that this run starts on a host.
@@ -44,7 +42,8 @@ pub struct State {
 pub enum Install {
     /// It has not started, or the host has rebooted since.
     Absent,
-    Running,
+    /// With its last line of output.
+    Running(String),
     Ended {
         /// `None` if it was killed.
         status: Option<u32>,
@@ -52,7 +51,6 @@ pub enum Install {
         kept: Vec<String>,
         /// The copies of edited configuration files that rpm has replaced.
         saved: Vec<String>,
-        errors: Vec<String>,
     },
 }
 
@@ -71,12 +69,26 @@ impl Look {
                 .filter(|versions| versions.len() == 1);
             update.from = update.from.take().or_else(|| old?.first().cloned());
         }
+        let held: Vec<(String, String)> = packages(section(output, "held")?).collect();
+        if let Some(possible) = Transaction::unhindered(manager, section(output, "unhindered")?) {
+            let is_hidden = |name: &String| held.iter().any(|(own, _)| own == name);
+            let waiting = possible.into_iter().filter(|name| {
+                state.installed.contains_key(name)
+                    && !transaction.updates.contains_key(name)
+                    && !is_hidden(name)
+            });
+            transaction.on_hold = waiting.collect();
+            let Transaction {
+                kept_back, on_hold, ..
+            } = &mut transaction;
+            kept_back.retain(|name| !on_hold.contains(name) && !is_hidden(name));
+        }
         // A run keeps this for every host.
         Arc::make_mut(&mut state.installed)
             .retain(|name, _| transaction.updates.contains_key(name));
         Ok(Self::Found {
             transaction,
-            held: packages(section(output, "held")?).collect(),
+            held,
             state,
         })
     }
@@ -87,12 +99,6 @@ impl State {
     ///
     /// Fails if a section is missing, or if the host lists no package.
     pub fn parse(output: &str) -> Result<Self, UnexpectedAnswer> {
-        let lines = |name| {
-            let lines = section(output, name)?
-                .lines()
-                .filter(|line| !line.is_empty());
-            Ok(lines.map(str::to_owned).collect())
-        };
         let mut installed = BTreeMap::<_, BTreeSet<_>>::new();
         for (name, version) in packages(section(output, "installed")?) {
             installed.entry(name).or_default().insert(version);
@@ -103,23 +109,35 @@ impl State {
         Ok(Self {
             installed: Arc::new(installed),
             unfinished: packages(section(output, "unfinished")?).collect(),
-            system: lines("system")?,
-            before_reboot: lines("before-reboot")?,
+            signs: section(output, "system")?.lines().collect(),
         })
     }
 
-    pub fn boot(&self) -> &str {
-        self.values("boot").next().unwrap_or_default()
-    }
-
-    /// Returns the free and the needed KiB in `/boot`, if another kernel would not fit.
-    pub fn lack_of_boot_space(&self) -> Option<(u64, u64)> {
-        let free = self.values("boot-free").next()?.parse().ok()?;
-        let files = self
-            .values("boot-file")
-            .filter_map(|size| size.parse::<u64>().ok());
+    /// Returns the free and the needed KiB in `/boot`, if another kernel would not fit even after
+    /// the removals of `plan`.
+    pub fn lack_of_boot_space(&self, plan: &Transaction) -> Option<(u64, u64)> {
+        let files = || {
+            let lines = self.signs.values("boot-file");
+            let pairs = lines.filter_map(|line| line.split_once(' '));
+            pairs.filter_map(|(size, path)| Some((size.parse::<u64>().ok()?, path)))
+        };
+        let largest = |start| {
+            let of_kind = files().filter(|(_, path)| path.starts_with(start));
+            of_kind.map(|(size, _)| size).max().unwrap_or(0)
+        };
         // Kernels grow, and bring a few smaller files.
-        let needed = (files.sum::<u64>() * 11 / 10).max(SMALLEST_KERNEL_KIB);
+        let needed = (largest("/boot/vmlinu") + largest("/boot/initr")) * 11 / 10;
+        let needed = needed.max(SMALLEST_KERNEL_KIB);
+        let is_removed = |path: &str| {
+            let mut kernels = plan.removals.iter().filter(|(name, _)| is_kernel(name));
+            kernels.any(|(name, version)| match name.strip_prefix("linux-image-") {
+                Some(release) => path.ends_with(&format!("-{release}")),
+                None => path.contains(&format!("-{version}.")),
+            })
+        };
+        let freed = files().filter(|(_, path)| is_removed(path));
+        let freed: u64 = freed.map(|(size, _)| size).sum();
+        let free = self.signs.value("boot-free").parse::<u64>().ok()? + freed;
         (free < needed).then_some((free, needed))
     }
 
@@ -144,13 +162,6 @@ impl State {
         let is_required = |name: &&str| overtaken.is_empty() || self.installed.contains_key(*name);
         unchanged.into_iter().filter(is_required).collect()
     }
-
-    pub(super) fn values<'s>(&'s self, key: &'s str) -> impl Iterator<Item = &'s str> {
-        self.system.iter().filter_map(move |line| {
-            let (name, value) = line.split_once(' ').unwrap_or((line, ""));
-            (name == key).then_some(value)
-        })
-    }
 }
 
 impl Install {
@@ -160,7 +171,10 @@ impl Install {
     pub fn parse(output: &str) -> Result<Self, UnexpectedAnswer> {
         let status = match output.lines().next().unwrap_or_default() {
             "absent" => return Ok(Self::Absent),
-            "running" => return Ok(Self::Running),
+            "running" => {
+                let last = output.lines().nth(1).unwrap_or_default();
+                return Ok(Self::Running(last.trim().to_owned()));
+            }
             "killed" => None,
             number => Some(
                 number
@@ -176,7 +190,6 @@ impl Install {
             status,
             kept: lines("kept "),
             saved: lines("saved "),
-            errors: lines("log "),
         })
     }
 }
@@ -200,10 +213,7 @@ mod tests {
     use crate::updates::Update;
 
     fn text(installed: &str, system: &str) -> String {
-        format!(
-            "== installed\n{installed}\n== unfinished\n== system\n{system}\n\
-             == before-reboot\n== end\n"
-        )
+        format!("== installed\n{installed}\n== unfinished\n== system\n{system}\n== end\n")
     }
 
     fn state(installed: &str) -> State {
@@ -252,14 +262,26 @@ mod tests {
 
     #[test]
     fn a_kernel_needs_as_much_space_as_the_largest_one() {
-        let lack = |free: u64| {
-            let system = format!("boot-free {free}\nboot-file 10000\nboot-file 90000");
-            State::parse(&text("bash 5", &system))
-                .unwrap()
-                .lack_of_boot_space()
+        let lack = |free: u64, removed: &[(&str, &str)]| {
+            let system = format!(
+                "boot-free {free}\nboot-file 10000 /boot/vmlinuz-6.1.0-9-amd64\n\
+                 boot-file 90000 /boot/initrd.img-6.1.0-9-amd64\n\
+                 boot-file 50000 /boot/initramfs-5.14.0-1.el9.x86_64.img"
+            );
+            let mut plan = Transaction::default();
+            let removals = removed.iter().map(|&(name, old)| (name.into(), old.into()));
+            plan.removals.extend(removals);
+            let state = State::parse(&text("bash 5", &system)).unwrap();
+            state.lack_of_boot_space(&plan)
         };
 
-        assert_eq!(lack(100_000), Some((100_000, 110_000)));
-        assert_eq!(lack(110_000), None);
+        assert_eq!(lack(100_000, &[]), Some((100_000, 110_000)));
+        assert_eq!(lack(110_000, &[]), None);
+        assert_eq!(
+            lack(10_000, &[("linux-image-6.1.0-9-amd64", "6.1.27-1")]),
+            None
+        );
+        assert_eq!(lack(60_000, &[("kernel-core", "5.14.0-1.el9")]), None);
+        assert!(lack(60_000, &[("other", "5.14.0-1.el9")]).is_some());
     }
 }

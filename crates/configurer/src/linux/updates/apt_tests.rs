@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rig::packages::Manager;
 
-use super::{APT, COMMON, Transaction};
+use super::{APT, COMMON, LOOK, Look, SIGNS, Transaction};
 
 const SANDBOX: &str = include_str!("../../../../rig/tests/apt/sandbox.sh");
 
@@ -30,7 +30,7 @@ apt-mark auto lib $running
 #[ignore = "needs root"]
 fn an_update_removes_only_old_kernels_and_shows_them_first() {
     let directory = tempfile::tempdir().unwrap();
-    let script = format!("{COMMON}{APT}\nresolve >resolved && download && apply");
+    let script = format!("{SIGNS}{COMMON}{APT}\nresolve >resolved && download && apply");
     let script = format!("set -- . ''\n{script}");
 
     let output = Command::new("unshare")
@@ -55,5 +55,43 @@ fn an_update_removes_only_old_kernels_and_shows_them_first() {
     assert_eq!(
         names,
         ["linux-image-1.0.0-1-test", "linux-image-1.0.0-2-test"]
+    );
+}
+
+/// `engine` 3 needs `lib` 3, `broken` 2 needs a missing package, and `staged` 2 has reached no host.
+const BLOCKED: &str = r#"
+build broken 1 ''
+build broken 2 'Depends: missing\n'
+build staged 1 ''
+build staged 2 'Phased-Update-Percentage: 0\n'
+build lib 3 ''
+build engine 3 'Depends: lib (>= 3)\n'
+echo 'APT::Get::Show-Versions true; APT::Get::Never-Include-Phased-Updates true;' >/etc/apt/apt.conf
+rm /var/lib/apt/lists/*Packages*
+apt-get update -qq
+apt-get -qq install lib=2 engine=2 broken=1 staged=1
+apt-mark hold lib
+"#;
+
+#[test]
+#[ignore = "needs root"]
+fn only_an_update_that_no_hold_explains_is_kept_back() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = format!("set -- . '' no - -\n{SIGNS}{COMMON}{APT}\n{{\n{LOOK}}} >looked");
+
+    let output = Command::new("unshare")
+        .args(["--mount", "sh", "-c", SANDBOX, "sh", BLOCKED, &script, ""])
+        .current_dir(directory.path())
+        .output()
+        .unwrap();
+
+    let looked = std::fs::read_to_string(directory.path().join("looked"));
+    let Ok(Look::Found { transaction, .. }) = Look::parse(Manager::Apt, &looked.unwrap()) else {
+        panic!("{output:?}");
+    };
+    assert_eq!(Vec::from_iter(transaction.kept_back), ["broken"]);
+    assert_eq!(
+        Vec::from_iter(transaction.on_hold),
+        ["engine", "lib", "staged"]
     );
 }

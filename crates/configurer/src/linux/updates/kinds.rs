@@ -53,7 +53,11 @@ const ACCESSORIES: &[&str] = &[
     "tools",
 ];
 
-/// The other packages whose update takes effect only after a reboot, or can cut a node off.
+const CONTAINERD: &[&str] = &["containerd", "containerd.io", "moby-containerd"];
+
+const LIBC: &[&str] = &["glibc", "libc6"];
+
+/// The other packages whose update takes effect only after a reboot, although no library shows that.
 const CORE: &[&[&str]] = &[
     &[
         "kernel-modules*",
@@ -70,31 +74,15 @@ const CORE: &[&[&str]] = &[
         "amd-ucode-firmware",
         "ucode-*",
     ],
-    &["glibc", "libc6"],
-    &[
-        "libopenssl1_1",
-        "libopenssl3",
-        "libssl1.1",
-        "libssl3*",
-        "openssl",
-        "openssl-3",
-        "openssl-libs",
-    ],
-    &[
-        "libsystemd0",
-        "systemd",
-        "systemd-libs",
-        "udev",
-        "systemd-udev",
-    ],
     &["dbus", "dbus-1", "dbus-broker", "dbus-daemon"],
-    &[
-        "containerd",
-        "containerd.io",
-        "moby-containerd",
-        "moby-runc",
-        "runc",
-    ],
+];
+
+/// The packages whose installation can stop containers, or cut a node off.
+const DISRUPTIVE: &[&[&str]] = &[
+    ENGINES,
+    CONTAINERD,
+    &["moby-runc", "runc"],
+    &["systemd", "udev", "systemd-udev"],
     &[
         "firewalld",
         "iptables",
@@ -160,10 +148,30 @@ const RELEASES: &[&str] = &[
     "sles-release",
 ];
 
-/// Returns whether a host must be drained before this package is installed, and rebooted
-/// afterwards.
+/// Returns whether a host must be rebooted after this package, whichever libraries are in use.
 pub fn is_core(name: &str) -> bool {
-    is_kernel(name) || is_engine(name) || CORE.iter().any(|table| is_listed(table, name))
+    let is_listed = CORE.iter().any(|table| is_listed(table, name));
+    is_kernel(name) || is_module(name) || is_disruptive(name) || is_listed
+}
+
+/// Returns whether a host must be drained before this package is installed.
+pub fn is_disruptive(name: &str) -> bool {
+    DISRUPTIVE.iter().any(|table| is_listed(table, name))
+}
+
+fn is_module(name: &str) -> bool {
+    // `kmod-libs` and `kmod-devel` belong to the tool `kmod`.
+    let is_tool = ["kmod-libs", "kmod-devel"].contains(&name);
+    name.ends_with("-dkms") || name.contains("-kmp-") || name.starts_with("kmod-") && !is_tool
+}
+
+/// Returns a key that sorts the packages which matter most to a reader first.
+pub fn prominence(name: &str) -> impl Ord + use<> {
+    (!is_kernel(name), !is_listed(LIBC, name), !is_core(name))
+}
+
+pub fn is_containerd(name: &str) -> bool {
+    is_listed(CONTAINERD, name)
 }
 
 pub fn is_kernel(name: &str) -> bool {
@@ -197,6 +205,10 @@ pub fn major(version: &str) -> Option<u64> {
 
 pub(super) fn engine_pattern() -> String {
     pattern(&[ENGINES, COMPANIONS].concat())
+}
+
+pub(super) fn runtime_pattern() -> String {
+    pattern(&[ENGINES, COMPANIONS, CONTAINERD].concat())
 }
 
 pub(super) fn channel_pattern() -> String {
@@ -244,15 +256,15 @@ mod tests {
     fn packages_that_running_software_keeps_using_are_core() {
         let names = [
             // Debian
-            "libc6 libc6:i386 libssl3 libssl3t64 systemd dbus intel-microcode amd64-microcode \
+            "nvidia-kernel-dkms zfs-dkms systemd dbus intel-microcode amd64-microcode \
              docker.io containerd containerd.io runc nftables ferm shorewall ifupdown \
              ifupdown-ng isc-dhcp-client dhcpcd-base frr openvswitch-switch wpasupplicant \
              strongswan-charon wireguard-tools tinc nebula",
             // Ubuntu and Raspberry Pi OS
             "linux-modules-extra-6.8.0-139-generic linux-firmware-raspi2 raspi-firmware",
             // RHEL and SLES
-            "kernel-modules-core linux-firmware microcode_ctl glibc openssl-libs dbus-broker \
-             libopenssl3 ucode-amd NetworkManager",
+            "kernel-modules-core linux-firmware microcode_ctl kmod-kvdo dbus-broker \
+             drbd-kmp-default ucode-amd NetworkManager",
         ];
 
         for name in names.iter().flat_map(|line| line.split_whitespace()) {
@@ -267,7 +279,7 @@ mod tests {
             "linux-image-amd64-dbg linux-image-amd64-dbg:amd64 \
              linux-image-amd64-signed-template linux-libc-dev linux-headers-amd64 libc6-dev \
              libssl-dev systemd-dev docker-ce-cli docker-compose iucode-tool isc-dhcp-server \
-             birdfont tzdata openssh-server",
+             birdfont tzdata openssh-server libssl3 dkms kmod kmod-libs",
             // Proxmox and Raspberry Pi OS
             "proxmox-kernel-helper linux-headers-rpi-v7",
             // RHEL, Oracle Linux and SLES

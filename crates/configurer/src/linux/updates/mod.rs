@@ -7,10 +7,14 @@
 mod answer;
 #[cfg(test)]
 mod apt_tests;
+mod failure;
 mod kinds;
 mod reboot;
 #[cfg(test)]
 mod rpm_tests;
+mod signs;
+#[cfg(test)]
+mod signs_tests;
 mod transaction;
 
 use std::collections::BTreeMap;
@@ -20,8 +24,13 @@ use rig::packages::Manager;
 use rig::{Command, Effect};
 
 pub use self::answer::{Install, Look, State, UnexpectedAnswer};
-pub use self::kinds::{is_core, is_engine, is_from_channel, is_kernel, is_release, major};
+pub use self::failure::explanation;
+pub use self::kinds::{
+    is_containerd, is_core, is_disruptive, is_engine, is_from_channel, is_kernel, is_release,
+    major, prominence,
+};
 pub use self::reboot::Reason;
+pub use self::signs::{SIGNS, Signs};
 pub use self::transaction::{Transaction, Update};
 use super::download::{COPY_SOURCES, Download};
 use crate::repository::path_of;
@@ -33,6 +42,7 @@ const RPM: &str = include_str!("../../scripts/updates/rpm.sh");
 const DNF: &str = include_str!("../../scripts/updates/dnf.sh");
 const ZYPPER: &str = include_str!("../../scripts/updates/zypper.sh");
 const LOOK: &str = include_str!("../../scripts/updates/look.sh");
+const LOADED: &str = include_str!("../../scripts/updates/find_loaded.sh");
 const START: &str = include_str!("../../scripts/updates/start_install.sh");
 const FOLLOW: &str = include_str!("../../scripts/updates/follow_install.sh");
 
@@ -41,6 +51,12 @@ const RECORD_REASONS: &str = r#"if [ $# -lt 2 ]; then
 else
   mkdir -p "${reasons%/*}" && printf '%s\n' "$@" >$reasons && sync $reasons
 fi"#;
+
+const RECORD_PATCH: &str =
+    r#"mkdir -p "${patched%/*}" && echo "$1" >$patched.new && mv $patched.new $patched"#;
+
+/// The log of a run keeps about as much of the output of one command.
+const READ_LOG: &str = r"tail -c 1000000 $job/log | tr -d '\r'";
 
 const QUEUED_RESTARTS: &str = r#"jobs=$(systemctl list-jobs --no-legend) || echo unknown
 printf '%s\n' "$jobs" | grep -E 'docker|containerd' || :"#;
@@ -68,8 +84,9 @@ const QUICK: Duration = Duration::from_secs(300);
 pub enum EnginePolicy {
     /// None, and nothing else from the repository of its channel.
     Channel,
-    /// None.
+    /// None, and containerd keeps its major version.
     Keep,
+    /// The engine and containerd keep their major versions.
     SameMajor,
     Newest,
 }
@@ -107,8 +124,8 @@ impl Updates {
         let none = || "-".to_owned();
         let patterns = match policy {
             EnginePolicy::Channel => [kinds::channel_pattern(), none()],
-            EnginePolicy::Keep => [kinds::engine_pattern(), none()],
-            EnginePolicy::SameMajor => [none(), kinds::engine_pattern()],
+            EnginePolicy::Keep => [kinds::engine_pattern(), kinds::runtime_pattern()],
+            EnginePolicy::SameMajor => [none(), kinds::runtime_pattern()],
             EnginePolicy::Newest => [none(), none()],
         };
         self.command("look for updates", LOOK, Effect::Read, SLOW)
@@ -121,6 +138,11 @@ impl Updates {
     /// Fails if the answer is incomplete, or if a part of it is not understood.
     pub fn parse_look(&self, output: &str) -> Result<Look, UnexpectedAnswer> {
         Look::parse(self.0.manager(), output)
+    }
+
+    /// Returns the command that prints a line for each package with a library that is in use.
+    pub fn loaded(&self) -> Command {
+        self.command("find the libraries in use", LOADED, Effect::Read, QUICK)
     }
 
     /// Returns the command that shows what [`Self::start`] would do now, for
@@ -162,13 +184,32 @@ impl Updates {
         self.command("read the installed packages", "state", Effect::Read, QUICK)
     }
 
-    /// Records the reasons for the reboot that ends `boot`. Those that hold in a later boot have
-    /// survived it.
-    pub fn record_reasons(&self, boot: &str, reasons: &[Reason]) -> Command {
+    /// Returns the command that prints the output of the install, for [`explanation`].
+    pub fn log(&self) -> Command {
+        self.command("read the log of the install", READ_LOG, Effect::Read, QUICK)
+    }
+
+    /// Records the reasons for the reboot that ends the boot of `signs`, in case the run is killed.
+    pub fn record_reboot(&self, signs: &Signs) -> Command {
+        self.record_reasons(signs.record_before_reboot())
+    }
+
+    /// Records that the reasons in `signs` have survived the reboot that has ended `earlier_boot`.
+    pub fn record_survivors(&self, earlier_boot: &str, signs: &Signs) -> Command {
+        self.record_reasons(signs.record_after_reboot(earlier_boot))
+    }
+
+    fn record_reasons(&self, lines: Vec<String>) -> Command {
         let title = "record the reasons for the reboot";
         self.command(title, RECORD_REASONS, Effect::Change, QUICK)
-            .arg(boot)
-            .args(reasons.iter().map(Reason::key))
+            .args(lines)
+    }
+
+    /// Records that the host is up to date at `time`, in seconds since the Unix epoch.
+    pub fn record_patch(&self, time: i64) -> Command {
+        let title = "record the time of the patch";
+        self.command(title, RECORD_PATCH, Effect::Change, QUICK)
+            .arg(time.to_string())
     }
 
     /// Returns the command that prints a line for each pending job of the engine's units, or if
@@ -194,9 +235,9 @@ impl Updates {
 
     fn functions(&self) -> String {
         match self.0.manager() {
-            Manager::Apt => format!("{COMMON}{APT}"),
-            Manager::Dnf => format!("{COMMON}{RPM}{DNF}"),
-            Manager::Zypper => format!("{COMMON}{RPM}{ZYPPER}"),
+            Manager::Apt => format!("{SIGNS}{COMMON}{APT}"),
+            Manager::Dnf => format!("{SIGNS}{COMMON}{RPM}{DNF}"),
+            Manager::Zypper => format!("{SIGNS}{COMMON}{RPM}{ZYPPER}"),
         }
     }
 }
@@ -208,4 +249,26 @@ pub fn with_proxies(command: Command, environment: &BTreeMap<String, String>) ->
 
 fn yes_or_no(value: bool) -> &'static str {
     if value { "yes" } else { "no" }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::{COMMON, FOLLOW, Install};
+
+    #[test]
+    fn a_running_install_reports_its_last_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let job = r#"job=.; sleep() { :; }; echo "$dir" >owner; echo $$ >pid
+            printf 'Setting up tzdata\r\n10%%\r20%%\r\n\n' >log"#;
+        let script = format!("{COMMON}{job}\n{FOLLOW}");
+
+        let output = std::process::Command::new("sh")
+            .args(["-c", &script, "sh", "own", ""])
+            .current_dir(directory.path())
+            .output()
+            .unwrap();
+
+        let state = Install::parse(str::from_utf8(&output.stdout).unwrap());
+        assert_eq!(state.unwrap(), Install::Running("20%".to_owned()));
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::{COMMON, RPM};
+use super::{COMMON, RPM, SIGNS};
 
 /// Returns the unfinished packages of a host that has these packages, and the
 /// `/var/lib/launchpad/failed-updates` that 0.8.0 left on a host of the lab.
@@ -12,7 +12,7 @@ failed=tests/updates/failed-updates-0.8.0.txt
 rpm() { echo "$INSTALLED"; }
 unfinished"#;
     let output = Command::new("sh")
-        .args(["-c", &format!("{COMMON}{RPM}{host}"), "sh", ".", ""])
+        .args(["-c", &format!("{SIGNS}{COMMON}{RPM}{host}"), "sh", ".", ""])
         .env("INSTALLED", installed)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rig::packages::Manager;
+use roxmltree::Document;
 
 use super::UnexpectedAnswer;
 
@@ -23,20 +24,53 @@ pub struct Transaction {
     pub updates: BTreeMap<String, Update>,
     /// The names and versions of replaced packages and old kernels.
     pub removals: BTreeSet<(String, String)>,
-    /// The packages whose update a dependency prevents. zypper does not name them.
+    /// The packages whose update a dependency prevents.
     pub kept_back: BTreeSet<String>,
-    /// The packages that have an update, but that the site has put on hold. Only apt names them.
+    /// The packages whose update waits for a hold, or for its turn in a staged release. zypper does
+    /// not tell them from those that are kept back.
     pub on_hold: BTreeSet<String>,
 }
 
 impl Transaction {
-    pub(super) fn parse(manager: Manager, output: &str) -> Result<Self, UnexpectedAnswer> {
+    pub(in crate::linux) fn parse(
+        manager: Manager,
+        output: &str,
+    ) -> Result<Self, UnexpectedAnswer> {
         let parsed = match manager {
             Manager::Apt => apt(output),
             Manager::Dnf => dnf(output),
             Manager::Zypper => zypper(output),
         };
         parsed.ok_or(UnexpectedAnswer("the list of updates"))
+    }
+
+    /// Returns the names of the updates in the output of `unhindered`, unless it has not run or has failed.
+    pub(super) fn unhindered(manager: Manager, output: &str) -> Option<Vec<String>> {
+        if manager != Manager::Zypper {
+            return Some(
+                Self::parse(manager, output)
+                    .ok()?
+                    .updates
+                    .into_keys()
+                    .collect(),
+            );
+        }
+        let list = element(output, "update-list")?;
+        let names = list.descendants().filter(|it| it.has_tag_name("update"));
+        let names = names.filter_map(|update| update.attribute("name"));
+        Some(names.map(str::to_owned).collect())
+    }
+
+    /// Reads the paths in zypper's cache, such as `…/docker-ee-25.0.8-1.x86_64.rpm`.
+    pub(in crate::linux) fn of_rpm_files(paths: &str) -> Self {
+        let mut found = Self::default();
+        for file in paths.lines().filter_map(|path| path.rsplit('/').next()) {
+            let stem = file.rsplitn(3, '.').last().unwrap_or(file);
+            if let Some((at, _)) = stem.rmatch_indices('-').nth(1) {
+                found.add(&stem[..at], None, &stem[at + 1..]);
+            }
+        }
+        found
     }
 
     /// Returns the packages that this transaction changes in a way that `plan` does not.
@@ -72,6 +106,7 @@ impl Transaction {
 }
 
 /// Reads `Inst libc6 [2.36-9] (2.36-10 Debian:12.5/stable [amd64])`, and `Remv NAME [VERSION]`.
+/// With `APT::Get::Purge`, the latter starts with `Purg`.
 fn apt(output: &str) -> Option<Transaction> {
     let mut found = Transaction::default();
     for line in output.lines().filter_map(|line| line.strip_prefix("Inst ")) {
@@ -81,7 +116,8 @@ fn apt(output: &str) -> Option<Transaction> {
         let from = words.next().map(|word| word.trim_matches(['[', ']']));
         found.add(name, from, after.split(' ').next()?);
     }
-    for line in output.lines().filter_map(|line| line.strip_prefix("Remv ")) {
+    let removals = output.lines();
+    for line in removals.filter_map(|it| it.strip_prefix("Remv ").or(it.strip_prefix("Purg "))) {
         let (name, rest) = line.split_once(" [")?;
         let (version, _) = rest.split_once(']')?;
         found.removals.insert((name.to_owned(), version.to_owned()));
@@ -91,12 +127,8 @@ fn apt(output: &str) -> Option<Transaction> {
         .skip_while(|line| !line.ends_with("have been kept back:"))
         .skip(1);
     let kept = kept.take_while(|line| line.starts_with(' '));
-    let holds = output.lines().filter_map(|line| line.strip_prefix("Hold "));
-    let holds: BTreeSet<&str> = holds.collect();
-    (found.on_hold, found.kept_back) = kept
-        .flat_map(str::split_whitespace)
-        .map(str::to_owned)
-        .partition(|name| holds.contains(name.as_str()));
+    let kept = kept.flat_map(str::split_whitespace);
+    found.kept_back = kept.map(str::to_owned).collect();
     // `2 upgraded, 1 newly installed, 1 reinstalled, 0 to remove and 3 not upgraded.`
     let summary = output
         .lines()
@@ -128,6 +160,11 @@ fn dnf(output: &str) -> Option<Transaction> {
             sections.last_mut()?.1.extend(line.split_whitespace());
         }
     }
+    // The summary does not count modules and groups, and their rows have fewer columns.
+    sections.retain(|(heading, _)| {
+        let is_about = |word| heading.to_lowercase().contains(word);
+        heading.ends_with(" packages:") || !is_about("module") && !is_about("group")
+    });
     let mut rows = 0;
     for (heading, words) in &sections {
         let mut rest = &words[..];
@@ -151,54 +188,52 @@ fn dnf(output: &str) -> Option<Transaction> {
             let action = heading.split([' ', ':']).next()?;
             rows += usize::from(action != "Skipping");
             match action {
-                "Installing" | "Upgrading" | "Downgrading" => found.add(name, None, version),
+                // yum 3 says `Updating`.
+                "Installing" | "Upgrading" | "Updating" | "Downgrading" => {
+                    found.add(name, None, version)
+                }
                 "Removing" => drop(found.removals.insert(((*name).into(), (*version).into()))),
                 "Skipping" => drop(found.kept_back.insert((*name).to_owned())),
                 _ => return None,
             }
         }
     }
-    let counts = summary.lines().filter_map(|line| {
-        let mut words = line.split_whitespace();
-        let is_change = matches!(
-            words.next()?,
-            "Install" | "Upgrade" | "Downgrade" | "Remove"
-        );
-        words.next()?.parse::<usize>().ok().filter(|_| is_change)
+    // `Upgrade  4 Packages`. yum 3 adds `(+2 Dependent packages)`.
+    let changes = summary.lines().filter(|line| {
+        let first = line.split_whitespace().next().unwrap_or_default();
+        ["Install", "Upgrade", "Downgrade", "Remove"].contains(&first)
     });
+    let words = changes.flat_map(|line| line.split([' ', '(', '+']));
+    let counts = words.filter_map(|word| word.parse::<usize>().ok());
     (counts.sum::<usize>() == rows).then_some(found)
 }
 
 /// Reads the `<solvable>` elements of `<install-summary>`.
 fn zypper(output: &str) -> Option<Transaction> {
     let mut found = Transaction::default();
-    let (_, summary) = output.split_once("<install-summary ")?;
-    let (summary, _) = summary.split_once("</install-summary>")?;
-    let mut list = "";
-    for tag in summary.split('<') {
-        if tag.starts_with("to-") {
-            list = tag.split('>').next()?;
-        } else if tag.starts_with("/to-") {
-            list = "";
-        }
-        // Other lists repeat packages, such as that of those without support on SLES.
-        if list.is_empty() || !tag.starts_with("solvable ") || attribute(tag, "type")? != "package"
-        {
-            continue;
-        }
-        let (name, version) = (attribute(tag, "name")?, attribute(tag, "edition")?);
-        if list == "to-remove" {
-            found.removals.insert((name.to_owned(), version.to_owned()));
-        } else {
-            found.add(name, attribute(tag, "edition-old"), version);
+    let summary = element(output, "install-summary")?;
+    // Other lists repeat packages, such as that of those without support on SLES.
+    let lists = summary.root_element().children();
+    for list in lists.filter(|it| it.tag_name().name().starts_with("to-")) {
+        let solvables = list.children().filter(|it| it.has_tag_name("solvable"));
+        for package in solvables.filter(|it| it.attribute("type") == Some("package")) {
+            let (name, version) = (package.attribute("name")?, package.attribute("edition")?);
+            if list.has_tag_name("to-remove") {
+                found.removals.insert((name.to_owned(), version.to_owned()));
+            } else {
+                found.add(name, package.attribute("edition-old"), version);
+            }
         }
     }
     let is_empty = found.updates.is_empty() && found.removals.is_empty();
     (is_empty == output.contains("Nothing to do")).then_some(found)
 }
 
-fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
-    tag.split_once(&format!(" {name}=\""))?.1.split('"').next()
+/// Parses one element of zypper's output. Plug-ins may print other text around it.
+fn element<'o>(output: &'o str, name: &str) -> Option<Document<'o>> {
+    let (start, end) = (format!("<{name}"), format!("</{name}>"));
+    let text = output.get(output.find(&start)?..output.find(&end)? + end.len())?;
+    Document::parse(text).ok()
 }
 
 #[cfg(test)]
@@ -244,7 +279,7 @@ mod tests {
         for (manager, output) in ALL {
             let changed = output
                 .replace("Inst ", "Install ")
-                .replace("Upgrading:", "Updating:")
+                .replace("Upgrading:", "Renewing:")
                 .replace("<solvable", "<package");
 
             assert!(
@@ -256,11 +291,26 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_of_the_site_is_not_a_problem_of_dependencies() {
-        let found = apt(&format!("{APT}Hold needs-engine\nHold up-to-date\n")).unwrap();
+    fn apt_may_be_set_to_purge() {
+        let output = APT.replace("0 to remove", "1 to remove") + "Purg old-kernel [1.0]\n";
 
-        assert!(found.kept_back.is_empty());
-        assert_eq!(found.on_hold, ["needs-engine".to_owned()].into());
+        assert_eq!(apt(&output).unwrap().removals.len(), 1);
+    }
+
+    #[test]
+    fn module_streams_of_dnf_are_no_packages() {
+        let streams = "Enabling module streams:\n perl      5.26\n\nTransaction Summary";
+        let output = DNF.replace("\nTransaction Summary", streams);
+        let output = output.replace("Installing:", "Installing group/module packages:");
+
+        assert_eq!(dnf(&output).unwrap(), dnf(DNF).unwrap());
+    }
+
+    #[test]
+    fn reads_the_names_of_rpm_files() {
+        let found = Transaction::of_rpm_files("/cache/a-b/docker-ee-cli-25.0.7-1.el9.noarch.rpm");
+
+        assert_eq!(found.updates["docker-ee-cli"].to, "25.0.7-1.el9");
     }
 
     #[test]

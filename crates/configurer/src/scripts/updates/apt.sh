@@ -13,7 +13,7 @@ refresh() {
   # apt only warns about a repository that it cannot reach or verify.
   if [ $status != 0 ] ||
     printf '%s\n' "$said" | grep -Eq '^W: (Failed to fetch|Some index files|Skipping acquire)'; then
-    printf '%s\n' "$said" | grep -E '^[EW]: ' >&2
+    printf '%s\n' "$said" | awk '/^Err:/ { more = 2 } /^[EW]: / || more-- > 0' >&2
     return 1
   fi
   if ! apt-get indextargets $places | grep -q '^Identifier: Packages'; then
@@ -70,9 +70,20 @@ upgrade() {
 }
 
 # Without its lock, apt ignores an interrupted dpkg.
-resolve() {
-  upgrade '-s -o Debug::NoLocking=1' "$@" || return
-  apt-mark showhold | sed 's/^/Hold /'
+simulation='-s -o Debug::NoLocking=1 -o APT::Get::Show-Versions=false'
+
+resolve() { upgrade "$simulation" "$@"; }
+
+unhindered() {
+  ! grep -q ' 0 not upgraded' "$dir/resolved" || return 0
+  upgrade "$simulation --ignore-hold --allow-change-held-packages
+    -o APT::Get::Always-Include-Phased-Updates=true -o Dir::Etc::preferences=/etc/apt/preferences"
+}
+
+# The lines are like `libc6:amd64, libc6:i386: PATH`.
+owners() {
+  dpkg-query -S "$@" 2>/dev/null | grep -v '^diversion \|^local diversion ' | sed 's|: /.*||' |
+    tr -s ', ' '\n' | sed "s/:$(dpkg --print-architecture)\$//"
 }
 
 # An upgrade does not unpack a version again. If this fails, the package stays unfinished, which

@@ -1,4 +1,4 @@
-# Precedes the functions of one package manager, and a script that uses them.
+# Follows signs.sh. Precedes the functions of one package manager, and a script that uses them.
 #
 # $1 the private directory of the run   $2 the options that select its sources and caches
 #
@@ -9,18 +9,17 @@
 #   unfinished      prints `NAME VERSION` for each failed or interrupted installation
 #   newer NAME…     prints `NAME VERSION` for each available update of these packages
 #   hold            reads such lines, and hides those versions from the functions below
+#   owners PATH…    prints the names of the packages that have these files
+#   unhindered      shows the updates that would be possible without holds and staged releases
 #   download        downloads all updates
 #   resolve, apply [NAME=VERSION…]
 #                   show and install all updates, or only the named ones
-# shellcheck disable=SC2034 # The later parts use these variables.
+# shellcheck disable=SC2034,SC2154 # The other parts use and set these variables.
 dir=$1 places=$2
 shift 2
 export LC_ALL=C
 umask 022
-# A reboot empties this directory.
-volatile=/run/launchpad-patch
 job=$volatile/job
-reasons=/var/lib/launchpad/reboot-reasons
 
 # Succeeds while an install is running, also that of a killed run.
 is_installing() {
@@ -38,29 +37,11 @@ state() {
   echo '== unfinished'
   unfinished || exit
   echo '== system'
-  echo "boot $(cat /proc/sys/kernel/random/boot_id)"
-  [ ! -e $volatile/reboot ] || echo marked
-  for flag in /run/reboot-required /run/reboot-needed; do
-    [ ! -e $flag ] || echo "request $flag"
-  done
-  if command -v needs-restarting >/dev/null && [ ! -e /etc/zypp ]; then
-    # Its exit status for a reboot is also that for an error.
-    case $(timeout 120 needs-restarting -r 2>/dev/null) in
-      *'Reboot is required'*) echo 'request needs-restarting' ;;
-    esac
-  fi
-  echo "running-kernel $(uname -r)"
-  for image in /boot/vmlinuz-* /boot/vmlinux-* /boot/Image-*; do
-    [ ! -f "$image" ] || echo "kernel ${image#*-}"
-  done
+  signs 120
   dockerd --version 2>/dev/null | sed -n 's/^Docker version \([^,]*\),.*/engine \1/p'
   timeout 10 docker version --format 'running-engine {{.Server.Version}}' 2>/dev/null
   echo
   df -Pk /boot 2>/dev/null | awk 'NR == 2 { print "boot-free", $4 }'
-  for kind in vmlinu initr; do
-    du -k /boot/$kind* 2>/dev/null | sort -n | awk 'END { if (NR) print "boot-file", $1 }'
-  done
-  echo '== before-reboot'
-  [ ! -e $reasons ] || cat $reasons
+  du -k /boot/vmlinu* /boot/initr* 2>/dev/null | awk '{ print "boot-file", $1, $2 }'
   echo '== end'
 }

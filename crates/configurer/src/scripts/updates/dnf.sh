@@ -46,6 +46,10 @@ resolve() {
   printf '%s\n' "$said"
 }
 
+unhindered() {
+  private --cacheonly --assumeno --nobest --disableexcludes=all --disableplugin=versionlock upgrade 2>&1
+}
+
 download() {
   private -y --downloadonly --nobest upgrade || return
   # Without the old package in a repository, an update may still replace it.

@@ -33,5 +33,9 @@ hold <"$dir/held" || exit
 echo '== held'
 cat "$dir/held"
 echo '== transaction'
-resolve || exit
+resolve >"$dir/resolved" || exit
+cat "$dir/resolved"
+echo '== unhindered'
+# Without an answer, no update counts as held on purpose.
+unhindered 2>/dev/null
 state

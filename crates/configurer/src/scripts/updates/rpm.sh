@@ -9,6 +9,8 @@ installed() {
   printf '%s\n' "$all" | sed 's/ 0:/ /'
 }
 
+owners() { rpm -qf --qf '%{NAME}\n' "$@" 2>/dev/null | grep -v ' '; }
+
 unfinished() {
   [ ! -s $failed ] || installed | grep -Fx -f $failed || :
 }

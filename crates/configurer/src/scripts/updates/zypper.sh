@@ -34,12 +34,23 @@ newer() {
   done
 }
 
+# With ZYPP_CONF, libzypp reads no other file. Its drop-ins apply in the order of their names.
+settings() {
+  for file in zypp.conf $(for path in /etc /run /usr/etc; do
+    find $path/zypp/zypp.conf.d -name '*.conf' 2>/dev/null | sed 's|.*/zypp/||'
+  done | sort -u); do
+    cat "/etc/zypp/$file" 2>/dev/null || cat "/run/zypp/$file" 2>/dev/null ||
+      cat "/usr/etc/zypp/$file" 2>/dev/null
+    echo
+  done
+}
+
 # zypper has no option for a lock, so it gets a copy of its settings that names another lock file.
 hold() {
   awk '{ print "type: package\nmatch_type: exact"
     printf "solvable_name: %s\nversion: == %s\n\n", $1, $2 }' >"$dir/locks"
-  settings=$(cat /etc/zypp/zypp.conf 2>/dev/null || cat /usr/etc/zypp/zypp.conf 2>/dev/null)
-  own=$(printf '%s\n' "$settings" | sed -n 's/^ *locksfile\.path *= *//p')
+  settings=$(settings)
+  own=$(printf '%s\n' "$settings" | sed -n 's/^ *locksfile\.path *= *//p' | tail -n 1)
   [ ! -e "${own:=/etc/zypp/locks}" ] || cat "$own" >>"$dir/locks"
   printf '%s\n[main]\nlocksfile.path = %s\n' "$settings" "$dir/locks" >"$dir/zypp.conf"
   export ZYPP_CONF="$dir/zypp.conf"
@@ -56,6 +67,8 @@ resolve() {
   said=$(upgrade --xmlout --dry-run "$@") || { printf '%s\n' "$said" >&2; return 1; }
   printf '%s\n' "$said"
 }
+
+unhindered() { private --xmlout list-updates --all; }
 
 download() {
   upgrade '' --download-only || return

@@ -69,7 +69,7 @@ pub fn parse(output: &str, question: &ParseContext<'_>) -> Result<Facts, ParseEr
             places,
             system_places,
             containerd_users,
-            reboot_signs: part("reboot-signs").good().to_vec(),
+            update_signs: part("update-signs").good().iter().collect(),
             k0s_unit: part("k0s").good().first().cloned(),
             ..System::default()
         },

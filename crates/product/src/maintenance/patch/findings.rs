@@ -1,36 +1,39 @@
 //! Refuses updates that would do harm, and warns about everything that a run leaves undone.
 
-use config::Suggest;
-use configurer::updates::{self, EnginePolicy, Reason};
-use phase::{Failure, Finding, HostId};
+use configurer::updates::{self, EnginePolicy};
+use phase::{Finding, HostId};
 
-use super::look::{self, Answer};
-use super::work::{Work, some};
+use super::work::Work;
+use super::{look, signs, verdict};
 use crate::check_id::CheckId;
-use crate::engine::{api_clients, removed_options};
+use crate::engine::{api_clients, open_files, removed_options};
 use crate::facts::Facts;
 use crate::run::{Hosts, Run};
 
 pub(crate) fn all(hosts: &Hosts) -> Vec<Finding> {
     let run = &hosts.run;
-    let mut found = Vec::new();
+    let mut found = verdict::unpatched(hosts);
     let selected = || hosts.facts().filter(|(id, _)| run.may_change(*id));
     for (id, facts) in selected() {
-        match look::answer(run, id) {
-            Some(Answer::Work(work)) => {
-                found.extend(of_packages(id, &work, look::policy(run, id)));
-                found.extend(new_engine(run, id, facts));
-                found.extend(own_host(hosts, id, &work));
-            }
-            Some(Answer::Unsupported(name)) => found.push(skipped(run, id, &name)),
-            // Another check reports that.
-            None if !facts.has_root() => {}
-            None => found.push(skipped(run, id, &facts.system.os.name)),
-        }
+        let Some(work) = look::work(run, id) else {
+            continue;
+        };
+        found.extend(of_packages(id, &work, look::policy(run, id)));
+        found.extend(new_engine(run, id, facts));
+        let settings = facts.files.texts.daemon_json.as_deref();
+        found.extend(open_files::finding(
+            id,
+            &work.transaction,
+            |_| None,
+            settings,
+        ));
+        found.extend(signs::other_updaters(id, &work.before.signs));
     }
     found.extend(api_clients::finding(hosts));
-    // A success would say that the hosts are up to date.
-    if selected().all(|(id, facts)| facts.has_root() && look::work(run, id).is_none()) {
+    // A host that has failed to answer is missing here, and has an error of its own.
+    let is_unsupported =
+        |(id, facts): (_, &Facts)| facts.has_root() && look::work(run, id).is_none();
+    if selected().next().is_some() && selected().all(is_unsupported) {
         let hint = "`patch` needs Linux hosts with apt, dnf 4 or zypper";
         let message = "none of the selected hosts can be patched";
         found.push(CheckId::UnsupportedSystem.error(None, message, hint));
@@ -38,55 +41,25 @@ pub(crate) fn all(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-fn skipped(run: &Run, id: HostId, system: &str) -> Finding {
-    let options = &["--reboot", "--sudo", "--", "COMMAND"].map(str::to_owned);
-    let only = &[run.name(id)];
-    let roll = run.config.command_line(Suggest::Roll { only, options });
-    let message = format!("the host is not patched: `patch` does not support {system}");
-    CheckId::UnsupportedSystem.warning(id, message, format!("patch it with `{roll}`"))
-}
-
 fn of_packages(id: HostId, work: &Work, policy: EnginePolicy) -> Vec<Finding> {
     let mut found = Vec::new();
     found.extend(new_release(id, work));
     found.extend(full_boot(id, work));
-    if policy == EnginePolicy::Channel {
-        found.extend(replaced_channel(id, work));
-    } else {
-        found.extend(held_engine(id, work, policy));
+    match policy {
+        EnginePolicy::Channel => found.extend(replaced_channel(id, work)),
+        EnginePolicy::SameMajor => {
+            let hint = "read its release notes, then pass `--upgrade-engine`";
+            found.extend(held_major(id, work, updates::is_engine, hint));
+            let hint = format!(
+                "version 2 lowers the limit of open files in containers to 1024; {}. Then pass \
+                 `--upgrade-engine`",
+                open_files::CURE
+            );
+            found.extend(held_major(id, work, updates::is_containerd, &hint));
+        }
+        EnginePolicy::Keep | EnginePolicy::Newest => {}
     }
-    let kept: Vec<&str> = work
-        .transaction
-        .kept_back
-        .iter()
-        .map(String::as_str)
-        .collect();
-    if !kept.is_empty() {
-        found.push(CheckId::HeldPackages.warning(
-            id,
-            format!(
-                "the package manager holds back the updates of {}",
-                some(&kept)
-            ),
-            "a package that such an update needs or recommends is on hold, is missing from the \
-             repositories, or conflicts with an installed one. Install the update by hand",
-        ));
-    }
-    let reasons = work.before.reasons();
-    let lasting = reasons
-        .iter()
-        .filter(|reason| work.before.has_survived(reason));
-    found.extend(lasting.map(|reason| survived(id, reason)));
     found
-}
-
-pub(super) fn survived(id: HostId, reason: &Reason) -> Finding {
-    let hint = match reason {
-        Reason::Kernel { .. } => "check which kernel the boot loader starts",
-        _ => "look for the cause on the host",
-    };
-    let hint = format!("{hint}; `patch` does not reboot it for this reason again");
-    CheckId::Reboot.warning(id, format!("after a reboot, {reason}"), hint)
 }
 
 fn new_release(id: HostId, work: &Work) -> Option<Finding> {
@@ -106,7 +79,7 @@ fn new_release(id: HostId, work: &Work) -> Option<Finding> {
 
 fn full_boot(id: HostId, work: &Work) -> Option<Finding> {
     let kernel = work.packages().find(|name| updates::is_kernel(name))?;
-    let (free, needed) = work.before.lack_of_boot_space()?;
+    let (free, needed) = work.before.lack_of_boot_space(&work.transaction)?;
     let (free, needed) = (free / 1024, needed.div_ceil(1024));
     Some(CheckId::DiskSpace.error(
         id,
@@ -127,20 +100,12 @@ fn replaced_channel(id: HostId, work: &Work) -> Option<Finding> {
     ))
 }
 
-fn held_engine(id: HostId, work: &Work, policy: EnginePolicy) -> Option<Finding> {
-    let engines = work
-        .held
-        .iter()
-        .filter(|(name, _)| updates::is_engine(name));
-    let (name, version) = engines.max_by_key(|(_, version)| updates::major(version))?;
+fn held_major(id: HostId, work: &Work, is_meant: fn(&str) -> bool, hint: &str) -> Option<Finding> {
+    let held = work.held.iter().filter(|(name, _)| is_meant(name));
+    let (name, version) = held.max_by_key(|(_, version)| updates::major(version))?;
     let major = updates::major(version)?;
-    (policy == EnginePolicy::SameMajor).then(|| {
-        CheckId::EngineOutdated.warning(
-            id,
-            format!("{name} {major} is held back, because it is a new major version"),
-            "read its release notes, then pass `--upgrade-engine`",
-        )
-    })
+    let message = format!("{name} {major} is held back, because it is a new major version");
+    Some(CheckId::EngineOutdated.warning(id, message, hint))
 }
 
 /// Runs the checks of `apply` for a new major version.
@@ -151,43 +116,6 @@ fn new_engine(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
     let mut found = removed_options::in_file(run, id, facts);
     found.extend(removed_options::storage_driver(run, id, facts));
     found
-}
-
-/// Without its repair, a failed update could reach the other hosts.
-fn own_host(hosts: &Hosts, id: HostId, work: &Work) -> Option<Finding> {
-    if !work.is_left_out() {
-        return None;
-    }
-    let Failure { message, hint, .. } = own_host_failure(&hosts.run, id, work);
-    let hint = hint.unwrap_or_default();
-    if work.before.unfinished.is_empty() {
-        return Some(CheckId::Reboot.warning(id, message, hint));
-    }
-    let message = format!("{message}; its failed packages must be repaired first");
-    Some(CheckId::Reboot.error(id, message, hint))
-}
-
-fn own_host_failure(run: &Run, id: HostId, work: &Work) -> Failure {
-    let name = run.name(id);
-    let others = rig::shell::show([&*format!("!{name}")]);
-    let message = format!(
-        "the host is not patched, because launchpad runs on it, and {}",
-        work.why(false)
-    );
-    let hint = format!(
-        "pass `--only {others}` here, and patch this host with `--only {name}` from another \
-         machine, for example in a cron job on another manager"
-    );
-    CheckId::Reboot.failure(Failure::new(message).hint(hint).on_host(name))
-}
-
-/// Returns the failure with which a run ends if it has left out the host on which it runs.
-pub fn left_out(run: &Run) -> Option<Failure> {
-    let all = run.ids().filter_map(|id| Some((id, look::work(run, id)?)));
-    let mut left_out = all.filter(|(_, work)| work.is_left_out());
-    left_out
-        .next()
-        .map(|(id, work)| own_host_failure(run, id, &work))
 }
 
 #[cfg(test)]

@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use config::Suggest;
 use configurer::Boot;
-use configurer::updates::{Install, LOG, Reason, State, Updates};
+use configurer::updates::{self, Install, LOG, State, Updates};
 use phase::{Context, Failure, HostId, Polled, Polling};
 
 use super::look::{self, ask, tell};
@@ -13,7 +14,7 @@ use super::results;
 use super::work::{Work, some};
 use crate::check_id::CheckId;
 use crate::discovery::gather;
-use crate::facts::Facts;
+use crate::facts::{EngineState, Facts};
 use crate::maintenance::roll::Disturbance;
 use crate::run::{ClusterDomain, Run};
 
@@ -46,15 +47,11 @@ pub(super) async fn install(
         return Err(Failure::new(message).hint(hint));
     }
     results::note(cx, id, |result| {
-        result.installed = work.packages().map(str::to_owned).collect()
-    });
-    if !work.reboots() {
-        for reason in state.new_reasons() {
-            let message = format!("the plan has no reboot for this host, but now {reason}");
-            let hint = Some("run again to reboot it");
-            cx.warn_of(CheckId::Reboot.as_str(), Some(id), message, hint);
+        result.installed = work.packages().map(str::to_owned).collect();
+        if !work.reboots() {
+            result.signs = Some(state.signs);
         }
-    }
+    });
     Ok(())
 }
 
@@ -83,7 +80,8 @@ async fn begin(run: &Run, id: HostId, updates: &Updates, work: &Work) -> Result<
             return Err(Failure::new(message).hint("run again to make a new plan"));
         }
     }
-    tell(run, id, updates.start(&only, work.has_core_package())).await?;
+    let needs_reboot = !work.inactive_until_reboot().is_empty();
+    tell(run, id, updates.start(&only, needs_reboot)).await?;
     Ok(true)
 }
 
@@ -93,7 +91,7 @@ async fn follow(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates) -> R
     let ended = cx.wait_until(id, what, Polling::until(TIMEOUT), || async {
         Ok(
             match ask(&cx.run, id, updates.follow(), Install::parse).await {
-                Ok(Install::Running) => Polled::NotYet("the package manager is running".to_owned()),
+                Ok(Install::Running(last_line)) => Polled::NotYet(last_line),
                 Ok(ended) => Polled::Done(ended),
                 Err(failure) => Polled::failed(failure),
             },
@@ -107,7 +105,6 @@ async fn follow(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates) -> R
         status,
         kept,
         saved,
-        errors,
     } = ended
     else {
         let failure = Failure::new("the host has rebooted while it was installing updates");
@@ -130,20 +127,25 @@ async fn follow(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates) -> R
         Some(_) => Failure::new("an update has failed"),
         None => Failure::new("the package manager was killed"),
     };
-    failure.causes = errors;
+    // The answer also takes the log into that of the run, where it outlives a reboot.
+    let explain = |log: &str| Ok(updates::explanation(log));
+    let lines = ask(&cx.run, id, updates.log(), explain).await;
+    failure.causes = lines.unwrap_or_else(|unread| vec![unread.to_string()]);
+    let hint = "the log of this run has the whole output. Correct the cause; the next `patch` \
+                starts with this host";
     Err(failure.hint(hint))
 }
 
-/// Returns what an install without a reboot has done to the engine.
+/// Returns what an install without a reboot has done to the engine, or `None` if that is stopped as before.
 pub(super) async fn disturbance(
     cx: &Context<ClusterDomain>,
     id: HostId,
     before: &Facts,
     work: &Work,
-) -> Result<Disturbance, Failure> {
+) -> Result<Option<Disturbance>, Failure> {
     if !work.installs() {
         // An earlier run may have been killed during the reboot.
-        return Ok(Disturbance::Reboot);
+        return Ok(Some(Disturbance::Reboot));
     }
     // In this order, a restart is seen either as a job, or as a new start.
     let updates = look::updates(&cx.run, before)?;
@@ -154,9 +156,16 @@ pub(super) async fn disturbance(
     let now = gather(&cx.run, id).await?;
     let is_same = now.engine.started.is_some() && now.engine.started == before.engine.started;
     if !is_queued && is_same && now.engine_runs() {
-        return Ok(Disturbance::None);
+        return Ok(Some(Disturbance::None));
     }
-    Ok(Disturbance::Command)
+    let is_stopped = |facts: &Facts| matches!(facts.engine.state, EngineState::Silent(_));
+    if !is_queued && is_stopped(before) && is_stopped(&now) {
+        let message = "the engine did not answer before the updates, and still does not";
+        let hint = format!("run `{}`", cx.run.config.command_line(Suggest::Apply));
+        cx.warn_of(CheckId::EngineDown.as_str(), Some(id), message, Some(&hint));
+        return Ok(None);
+    }
+    Ok(Some(Disturbance::Command))
 }
 
 /// Reboots a host, unless it has left the boot of the plan.
@@ -166,56 +175,46 @@ pub(super) async fn reboot(
     facts: &Facts,
 ) -> Result<(), Failure> {
     let updates = look::updates(&cx.run, facts)?;
-    let state = ask(&cx.run, id, updates.state(), State::parse).await?;
+    let signs = ask(&cx.run, id, updates.state(), State::parse).await?.signs;
     // A reboot by another program may have preceded the install, so the mark counts, too.
-    if state.boot() != planned_boot(&cx.run, id) && state.new_reasons().is_empty() {
+    if signs.boot() != planned_boot(&cx.run, id) && signs.new_reasons().is_empty() {
         return Ok(());
     }
     if results::of(&cx.run, id)
         .rebooted_from
-        .is_some_and(|boot| boot != state.boot())
+        .is_some_and(|boot| boot != signs.boot())
     {
         return Ok(());
     }
-    let booted = Boot::parse(state.boot());
+    let booted = Boot::parse(signs.boot());
     let booted = booted.ok_or_else(|| Failure::new("the host reports no boot id"))?;
     // If the run is killed now, the next one must not reboot the host for the same reasons.
-    let mut reasons = state.reasons();
-    reasons.retain(Reason::is_unique);
-    tell(&cx.run, id, updates.record_reasons(state.boot(), &reasons)).await?;
-    results::note_reboot(&cx.run, id, state.boot());
+    tell(&cx.run, id, updates.record_reboot(&signs)).await?;
+    results::note_reboot(&cx.run, id, signs.boot());
     crate::host::reboot::reboot(cx, id, &booted, false).await
 }
 
-/// Records the reasons that have survived the reboot, and warns about them.
+/// Records the reasons that have survived the reboot.
 pub(super) async fn check_reboot(
     cx: &Context<ClusterDomain>,
     id: HostId,
     facts: &Facts,
 ) -> Result<(), Failure> {
-    let Some(earlier) = results::of(&cx.run, id).rebooted_from else {
-        return Ok(());
-    };
-    results::note(cx, id, |result| result.rebooted = true);
     let updates = look::updates(&cx.run, facts)?;
-    let reasons = ask(&cx.run, id, updates.state(), State::parse)
-        .await?
-        .reasons();
-    tell(&cx.run, id, updates.record_reasons(&earlier, &reasons)).await?;
-    for reason in reasons {
-        let finding = super::findings::survived(id, &reason);
-        cx.warn_of(
-            finding.id,
-            Some(id),
-            finding.message,
-            finding.hint.as_deref(),
-        );
+    let signs = ask(&cx.run, id, updates.state(), State::parse).await?.signs;
+    let earlier = results::of(&cx.run, id).rebooted_from;
+    if let Some(earlier) = &earlier {
+        tell(&cx.run, id, updates.record_survivors(earlier, &signs)).await?;
     }
+    results::note(cx, id, |result| {
+        result.rebooted = earlier.is_some();
+        result.signs = Some(signs);
+    });
     Ok(())
 }
 
 fn planned_boot(run: &Run, id: HostId) -> String {
     look::work(run, id)
-        .map(|work| work.before.boot().to_owned())
+        .map(|work| work.before.signs.boot().to_owned())
         .unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! Asks each selected host for its updates, with a private package index.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -128,12 +128,13 @@ impl Observe<ClusterDomain> for LookForUpdates {
         facts: &mut Facts,
     ) -> Result<(), Failure> {
         let updates = updates(&cx.run, facts)?;
-        let looked = look(cx, id, &updates).await;
+        let looked = Box::pin(look(cx, id, &updates)).await;
         if looked.as_ref().is_err_and(|failure| !failure.unreachable) {
             // The run forgets this host. If the directory stays, the next run removes it.
             let _ = tell(&cx.run, id, updates.remove()).await;
         }
-        let answer = match looked? {
+        let (looked, loaded) = looked?;
+        let answer = match looked {
             Look::Unsupported(name) => Answer::Unsupported(name),
             Look::Found {
                 transaction,
@@ -144,8 +145,11 @@ impl Observe<ClusterDomain> for LookForUpdates {
                     transaction: Arc::new(transaction),
                     held,
                     before: state,
+                    loaded: BTreeSet::new(),
                     is_own_host: is_own_host(&cx.run, id, facts),
                 };
+                let replaced = work.changed().filter(|name| loaded.contains(*name));
+                work.loaded = replaced.map(str::to_owned).collect();
                 // The checks for a new engine read this.
                 let major = work
                     .new_engine()
@@ -164,7 +168,12 @@ impl Observe<ClusterDomain> for LookForUpdates {
     }
 }
 
-async fn look(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates) -> Result<Look, Failure> {
+/// Also returns the packages whose libraries are in use, if there is anything to install.
+async fn look(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    updates: &Updates,
+) -> Result<(Look, BTreeSet<String>), Failure> {
     let policy = policy(&cx.run, id);
     tell(&cx.run, id, updates.prepare(policy)).await?;
     let look = |is_strict| {
@@ -172,13 +181,23 @@ async fn look(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates) -> Res
             updates.parse_look(text)
         })
     };
-    match look(true).await {
+    let looked = match look(true).await {
         Err(failure) if failure.id.as_deref() == Some(CheckId::PackageRefresh.as_str()) => {
             cx.enforce(id, failure)?;
-            look(false).await
+            look(false).await?
         }
-        result => result,
+        result => result?,
+    };
+    let mut loaded = BTreeSet::new();
+    if let Look::Found {
+        transaction, state, ..
+    } = &looked
+        && !(transaction.updates.is_empty() && state.unfinished.is_empty())
+    {
+        let names = |text: &str| Ok(text.lines().map(str::to_owned).collect());
+        loaded = ask(&cx.run, id, updates.loaded(), names).await?;
     }
+    Ok((looked, loaded))
 }
 
 #[async_trait]

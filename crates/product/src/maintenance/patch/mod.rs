@@ -8,16 +8,22 @@
 //! |---|---|
 //! | `look` | asks each host for its updates |
 //! | `work` | decides what a host gets |
-//! | [`findings`] | refusals, and warnings about what the run leaves undone |
+//! | `findings` | refusals, and warnings about the updates |
+//! | `signs` | the findings about a host that `status` has, too |
+//! | [`overview`] | the row of each host in a dry run |
+//! | [`verdict`] | the hosts that the run leaves unpatched; records the time on the others |
 //! | `download` | gives all hosts their packages before the first one goes down |
 //! | `install` | installs the packages and reboots one host, and checks the result |
 //! | [`results`] | what the run has done on each host |
 
 pub(crate) mod download;
-pub mod findings;
+pub(crate) mod findings;
 mod install;
 pub(crate) mod look;
+pub mod overview;
 pub mod results;
+pub(crate) mod signs;
+pub mod verdict;
 mod work;
 
 use std::fmt;
@@ -88,7 +94,11 @@ impl Upgrade for Patch {
                 continue;
             };
             let why = work.why(turn.interruption.is_some());
-            let changes = changes(id, &work, &why);
+            let mut changes = changes(id, &work, &why);
+            // The workloads of the host are then down for the reboot, and not for the whole install.
+            if work.installs_in_service() && !turn.is_drained {
+                steps.push(changes.remove(0));
+            }
             steps.extend(turn.around(hosts, id, changes, work.reboots(), &why));
         }
         Plan::steps_or_skip(steps, "no such host needs an update or a reboot")
@@ -137,7 +147,12 @@ impl Upgrade for Patch {
             let disturbance = match task {
                 // The host may need its reboot to work again.
                 Task::Install(work) if work.reboots() => return Ok(()),
-                Task::Install(work) => install::disturbance(cx, id, &hosts[id].facts, work).await?,
+                Task::Install(work) => {
+                    match install::disturbance(cx, id, &hosts[id].facts, work).await? {
+                        Some(disturbance) => disturbance,
+                        None => return Ok(()),
+                    }
+                }
                 Task::Reboot => Disturbance::Reboot,
             };
             roll::wait_until_ready(cx, id, disturbance, hosts).await?;

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
+use configurer::updates::Signs;
 use phase::{Context, HostId};
 use serde::Serialize;
 use serde_json::json;
 
+use super::overview::held;
 use super::work::count;
 use crate::discovery::emit_fact;
 use crate::run::{ClusterDomain, Run};
@@ -23,6 +25,9 @@ pub struct Patched {
     /// The boot that this run has asked the host to end.
     #[serde(skip)]
     pub(super) rebooted_from: Option<String>,
+    /// The state of the host after its last step.
+    #[serde(skip)]
+    pub(super) signs: Option<Signs>,
 }
 
 impl fmt::Display for Patched {
@@ -58,11 +63,16 @@ pub fn by_host(run: &Run) -> BTreeMap<String, Patched> {
         .collect()
 }
 
-/// Returns a line for each group of hosts with the same result.
+/// Returns a line for each group of hosts with the same result, or the same held updates.
 pub fn summary(run: &Run) -> Vec<String> {
+    let held = held(run);
     let mut groups = BTreeMap::<String, Vec<&str>>::new();
     for (name, result) in all(run) {
         groups.entry(result.to_string()).or_default().push(name);
+    }
+    for (name, packages) in &held {
+        let result = format!("updates are held for {}", packages.join(", "));
+        groups.entry(result).or_default().push(name);
     }
     let line =
         |(result, names): (_, Vec<&str>)| format!("{}: {result}.", phase::fold::some(&names));

@@ -1,10 +1,11 @@
 //! Decides from the updates and the state of a host what it gets, and describes that.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
 use configurer::updates::{self, State, Transaction};
-use phase::plan::Prediction;
+use phase::plan::{PACKAGES, Prediction};
 use serde::{Serialize as _, Serializer};
 use serde_json::json;
 
@@ -19,6 +20,8 @@ pub struct Work {
     /// packages.
     pub(super) held: Vec<(String, String)>,
     pub(super) before: State,
+    /// The changed packages with a library that a process of the host has loaded.
+    pub(super) loaded: BTreeSet<String>,
     /// Whether launchpad runs on this host.
     pub(super) is_own_host: bool,
 }
@@ -29,11 +32,26 @@ impl Work {
     }
 
     pub(super) fn reboots(&self) -> bool {
-        self.has_core_package() || !self.before.new_reasons().is_empty()
+        !self.inactive_until_reboot().is_empty() || !self.before.signs.new_reasons().is_empty()
     }
 
-    pub(super) fn has_core_package(&self) -> bool {
-        self.packages().any(updates::is_core)
+    /// Returns the packages of the install that take effect only after a reboot.
+    pub(super) fn inactive_until_reboot(&self) -> Vec<&str> {
+        let core = self.packages().filter(|name| updates::is_core(name));
+        let loaded = self.loaded.iter().map(String::as_str);
+        by_prominence(core.chain(loaded).collect::<BTreeSet<_>>())
+    }
+
+    /// Returns whether the install is safe before the drain.
+    pub(super) fn installs_in_service(&self) -> bool {
+        self.installs() && !self.changed().any(updates::is_disruptive)
+    }
+
+    /// Returns the names of the packages that are updated, repaired or removed.
+    pub(super) fn changed(&self) -> impl Iterator<Item = &str> {
+        let removals = self.transaction.removals.iter();
+        self.packages()
+            .chain(removals.map(|(name, _)| name.as_str()))
     }
 
     /// A reboot would end the run, and leave the node drained.
@@ -62,10 +80,7 @@ impl Work {
 
     /// Returns the reason for the host's steps, which includes those for its reboot.
     pub(super) fn why(&self, is_unfinished: bool) -> String {
-        let core: Vec<&str> = self
-            .packages()
-            .filter(|name| updates::is_core(name))
-            .collect();
+        let core = self.inactive_until_reboot();
         let mut reasons = Vec::new();
         if is_unfinished {
             reasons.push("an earlier run has not finished here".to_owned());
@@ -75,7 +90,13 @@ impl Work {
             1 => reasons.push(format!("{} needs a reboot", core[0])),
             _ => reasons.push(format!("{} need a reboot", some(&core))),
         }
-        reasons.extend(self.before.new_reasons().iter().map(ToString::to_string));
+        reasons.extend(
+            self.before
+                .signs
+                .new_reasons()
+                .iter()
+                .map(ToString::to_string),
+        );
         if reasons.is_empty() && self.installs() {
             return "updates are available".to_owned();
         } else if reasons.is_empty() {
@@ -85,12 +106,15 @@ impl Work {
     }
 
     pub(super) fn versions(&self) -> Vec<Prediction> {
-        let updates = self.transaction.updates.iter();
-        let updates = updates.map(|(name, update)| (name, json!(update.from), json!(update.to)));
+        let mut updates: Vec<_> = self.transaction.updates.iter().collect();
+        updates.sort_by_key(|(name, _)| updates::prominence(name));
+        let updates = updates
+            .into_iter()
+            .map(|(name, update)| (name, json!(update.from), json!(update.to)));
         let removals = self.transaction.removals.iter();
         let removals = removals.map(|(name, version)| (name, json!(version), json!(null)));
         let prediction = |(name, from, to)| Prediction {
-            fact: format!("packages.{name}"),
+            fact: format!("{PACKAGES}{name}"),
             from,
             to,
         };
@@ -100,12 +124,7 @@ impl Work {
 
 impl fmt::Display for Work {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let updates: Vec<&str> = self
-            .transaction
-            .updates
-            .keys()
-            .map(String::as_str)
-            .collect();
+        let updates = by_prominence(self.transaction.updates.keys().map(String::as_str));
         let repairs: Vec<&str> = self.repairs().collect();
         let removals = self.transaction.removals.iter();
         let removals: Vec<_> = removals
@@ -170,6 +189,12 @@ impl Work {
     }
 }
 
+fn by_prominence<'n>(names: impl IntoIterator<Item = &'n str>) -> Vec<&'n str> {
+    let mut names: Vec<&str> = names.into_iter().collect();
+    names.sort_by_key(|name| updates::prominence(name));
+    names
+}
+
 pub(super) fn count(updates: usize) -> String {
     format!("{updates} update{}", if updates == 1 { "" } else { "s" })
 }
@@ -208,8 +233,7 @@ pub(super) mod tests {
                 .insert(words[0].to_owned(), Update { from, to });
         }
         let state = format!(
-            "== installed\nbash 5\n== unfinished\n{unfinished}\n== system\n{system}\n\
-             == before-reboot\n== end\n"
+            "== installed\nbash 5\n== unfinished\n{unfinished}\n== system\n{system}\n== end\n"
         );
         work.before = State::parse(&state).unwrap();
         work
@@ -224,24 +248,29 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_reason_names_core_packages_and_requests() {
-        let work = work(
-            &["libc6 1 2", "tzdata 1 2"],
-            "",
-            "request /run/reboot-required",
-        );
+    fn the_reason_names_the_kernel_first_and_no_unused_library() {
+        let updates = [
+            "dbus 1 2",
+            "libc6 1 2",
+            "libunused1 1 2",
+            "linux-image-amd64 1 2",
+        ];
+        let work = Work {
+            loaded: ["libc6".to_owned()].into(),
+            ..work(&updates, "", "request /run/reboot-required")
+        };
 
         assert!(work.reboots());
         assert_eq!(
             work.why(false),
-            "libc6 needs a reboot; /run/reboot-required asks for a reboot"
+            "linux-image-amd64, libc6, dbus need a reboot; /run/reboot-required asks for a reboot"
         );
     }
 
     #[test]
     fn an_interrupted_run_loses_no_reboot() {
         let marked = work(&[], "", "marked");
-        let half_installed = work(&[], "libc6 2", "");
+        let half_installed = work(&[], "dbus 2", "");
 
         assert!(marked.reboots() && !marked.installs());
         assert!(half_installed.reboots() && half_installed.installs());

@@ -172,7 +172,7 @@ fn option(args: &mut Args, text: &str) -> Result<(), String> {
             args.skips_lock = true;
             Ok(())
         }
-        "apt::get::automaticremove" if value == "false" => Ok(()),
+        "apt::get::automaticremove" | "apt::get::show-versions" if value == "false" => Ok(()),
         // Simulated hosts have no old kernels.
         "apt::get::automaticremove::kernels"
         | "dpkg::options::"
