@@ -33,39 +33,41 @@ pub(crate) enum Format {
 /// Each package has the configuration file `/etc/NAME.conf`.
 const PACKAGES: &[[&str; 5]] = &[
     ["initial", "libdemo", "1.0", "", ":"],
+    ["initial", LOADED, "1.0", "", ":"],
     ["initial", "flaky", "1.0", "", ":"],
     ["initial", "intel-microcode", "1.0", "", ":"],
+    // Unlike microcode, VPN software is installed only after the drain.
+    ["initial", "wireguard-lab", "1.0", "", ":"],
     ["initial", "linux-image-lab", "1.0", "", ":"],
     ["initial", "moby-engine", "27.1", "", ":"],
     ["library", "libdemo", "1.1", "", ":"],
+    ["loaded", LOADED, "1.1", "", ":"],
     ["kernel", "linux-image-lab", "1.1", "linux-image-99", ":"],
-    // A container keeps the kernel of this machine, like a host with a misconfigured boot loader.
+    // A container keeps the kernel of this machine, so this one has another flavour.
     [
         "kernel",
         "linux-image-99",
         "1.0",
         "",
-        "mkdir -p /boot; touch /boot/vmlinuz-99.0.0-1",
+        "mkdir -p /boot; touch /boot/vmlinuz-99.0.0-1-lab",
     ],
     ["kernel", "moby-engine", "27.2", "", ":"],
     ["kernel", "moby-engine", "28.0", "", ":"],
-    // This kernel has no image, so its reboot leaves nothing to warn about.
     ["routine", "linux-image-lab", "1.1", "", ":"],
     ["routine", "libdemo", "1.1", "", ":"],
     ["failing", "flaky", "1.1", "", "test -e /srv/repaired"],
-    ["failing", "intel-microcode", "1.1", "", ":"],
+    ["failing", "wireguard-lab", "1.1", "", ":"],
     ["corrected", "flaky", "1.2", "", ":"],
-    ["corrected", "intel-microcode", "1.1", "", ":"],
+    ["corrected", "wireguard-lab", "1.1", "", ":"],
     ["busy", "unrelated", "1.0", "", SLOW],
     ["slow", "intel-microcode", "1.2", "", SLOW],
-    [
-        "breaking",
-        "intel-microcode",
-        "1.3",
-        "",
-        "touch /srv/broken",
-    ],
+    ["breaking", "wireguard-lab", "1.2", "", "touch /srv/broken"],
 ];
+
+/// The package that has a real shared library, which is a copy of a small one of glibc.
+const LOADED: &str = "libloaded";
+const LIBRARY: &str = "/usr/lib/libloaded.so.1";
+const ORIGINAL: &str = "/usr/lib/x86_64-linux-gnu/libanl.so.1";
 
 const SLOW: &str = "touch /srv/installing; while [ -e /srv/hold ]; do sleep 0.1; done";
 
@@ -129,6 +131,9 @@ async fn make_debs(part: &Path, keys: &Keys) -> Result<()> {
             0o755,
         )?;
         write(&root.join(format!("etc/{name}.conf")), version)?;
+        if *name == LOADED {
+            write(&root.join(&LIBRARY[1..]), std::fs::read(ORIGINAL)?)?;
+        }
         let pool = part.join(repository).join(SUITE.pool("main"));
         std::fs::create_dir_all(&pool)?;
         Cmd::new("dpkg-deb")
@@ -154,11 +159,20 @@ async fn make_rpms(part: &Path, keys: &Keys, builder: &RpmBuilder) -> Result<()>
         if !needs.is_empty() {
             writeln!(text, "Requires: {needs}")?;
         }
+        let (mut copy, mut library) = (String::new(), "");
+        if *name == LOADED {
+            copy = format!("install -D {ORIGINAL} %{{buildroot}}{LIBRARY}\n");
+            library = LIBRARY;
+            text.insert_str(
+                0,
+                "%define _binaries_in_noarch_packages_terminate_build 0\n",
+            );
+        }
         write!(
             text,
             "%description\nAn update.\n%install\nmkdir -p %{{buildroot}}/etc\n\
-             echo {version} >%{{buildroot}}/etc/{name}.conf\n%post\n{script}\n\
-             %files\n%config(noreplace) /etc/{name}.conf\n"
+             echo {version} >%{{buildroot}}/etc/{name}.conf\n{copy}%post\n{script}\n\
+             %files\n%config(noreplace) /etc/{name}.conf\n{library}\n"
         )?;
         builder.add(repository, &format!("{name}-{version}"), &text)?;
     }

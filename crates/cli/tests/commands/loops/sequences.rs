@@ -1,6 +1,6 @@
 //! A trial of several different commands, with up to five workers at once. The first one fails on some
-//! workers, or is killed. After each command, no worker that lacks its change or its reboot may be in
-//! service. Once the cause is corrected, one repetition must finish the work.
+//! workers, or is killed. After each command, no worker that lacks its change or its reboot may have returned
+//! to service. Once the cause is corrected, one repetition must finish the work.
 
 use std::time::Duration;
 
@@ -43,8 +43,11 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
 async fn trial(mut rng: SmallRng, history: &mut Vec<String>) -> Result<(), String> {
     let mut site = Site::installed_as(Kind::Debian13, &HOSTS, &[], &[]).await;
     let concurrency = format!("--concurrency {}", rng.random_range(1..=5));
+    let mut drains_first = true;
     let (first, again) = if rng.random() {
-        site.fleet.offer_update("libc6", CHANGE);
+        drains_first = rng.random();
+        let package = if drains_first { "systemd" } else { "libc6" };
+        site.fleet.offer_update(package, CHANGE);
         let line = format!("patch --yes {concurrency}");
         (line.clone(), line)
     } else {
@@ -74,10 +77,17 @@ async fn trial(mut rng: SmallRng, history: &mut Vec<String>) -> Result<(), Strin
             site.hosts
                 .insert(HOSTS.choose(&mut rng).unwrap(), "mcrConfig: {debug: true}");
         }
+        let mut out_of_service = Vec::new();
+        for name in &HOSTS[1..] {
+            // After an install that precedes the drain, a host stays in service.
+            if drains_first || !is_active(&site, name).await {
+                out_of_service.push(name);
+            }
+        }
         let line = OTHERS.choose(&mut rng).unwrap();
         let ran = site.run(&Vec::from_iter(line.split(' ')), None).await?;
         history.push(format!("{line}: {}", ran.status));
-        for name in &HOSTS[1..] {
+        for name in out_of_service {
             if is_half_changed(&site, name) && is_active(&site, name).await {
                 return Err(format!(
                     "{name} is half changed, and in service:\n{}",

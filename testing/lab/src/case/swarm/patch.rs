@@ -60,6 +60,7 @@ pub(crate) async fn run_failures(test: &mut TestContext) -> Result<()> {
         .context("a failed script")?;
     failed_roll(test, &config).await.context("a failed roll")?;
     killed(test, &config).await.context("a killed run")?;
+    old_kernel(test, &config).await.context("an old kernel")?;
     new_engine(test, &config).await.context("a new engine")?;
     breaking(test, &config).await.context("a breaking update")
 }
@@ -82,7 +83,9 @@ pub(crate) async fn run_mixed(test: &mut TestContext) -> Result<()> {
     replaced(test, &config)
         .await
         .context("a replaced package")?;
+    held(test, &config).await.context("a held package")?;
     library(test, &config).await.context("a library")?;
+    loaded(test, &config).await.context("a library in use")?;
     refusals(test, &config).await.context("bad repositories")?;
     kernel(test, &config).await.context("a kernel")?;
     failed_script(test, &config)
@@ -152,13 +155,62 @@ async fn library(test: &mut TestContext, config: &Config) -> Result<()> {
     before.check_undisturbed(test).await
 }
 
+/// Each package manager has its own kind of hold.
+async fn held(test: &mut TestContext, config: &Config) -> Result<()> {
+    const HOLD: &str = "apt-mark hold libdemo || zypper addlock libdemo ||
+        echo excludepkgs=libdemo >>/etc/dnf/dnf.conf";
+    const RELEASE: &str = "apt-mark unhold libdemo || zypper removelock libdemo ||
+        sed -i /^excludepkgs=libdemo/d /etc/dnf/dnf.conf";
+    offer(&test.lab, "library").await?;
+    on_all(test, HOLD).await?;
+
+    let text = test.expect(config, PATCH, 0).await?;
+
+    let addresses = test.lab.hosts.iter().map(|host| host.ip.to_string());
+    let addresses = addresses.collect::<Vec<_>>().join(", ");
+    test.check_contains(&text, &format!("{addresses}: updates are held for libdemo"));
+    hosts::check_versions(test, "libdemo", &["1.0"; 3]).await?;
+    on_all(test, RELEASE).await.map(drop)
+}
+
+/// A service on each worker has loaded the library of a package.
+async fn loaded(test: &mut TestContext, config: &Config) -> Result<()> {
+    const LOAD: &str = "systemd-run --unit user --service-type exec \
+        --setenv LD_PRELOAD=/usr/lib/libloaded.so.1 sleep infinity";
+    for name in ["w1", "w2"] {
+        test.lab.host(name)?.sh(LOAD).await?;
+    }
+    offer(&test.lab, "loaded").await?;
+    let before = Snapshot::take(test).await?;
+
+    let text = while_serving(test, config, PATCH, 0).await?;
+
+    test.check_contains(&text, "libloaded needs a reboot");
+    hosts::check_versions(test, "libloaded", &["1.1"; 3]).await?;
+    before.check_reboots(test, &[0, 1, 1]).await
+}
+
+/// A container keeps the kernel of this machine, like a host with a misconfigured boot loader.
+async fn old_kernel(test: &mut TestContext, config: &Config) -> Result<()> {
+    const IMAGE: &str = "/boot/vmlinuz-99.$(uname -r | cut -d . -f 2-)";
+    let worker = test.lab.host("w2")?.clone();
+    worker.sh(&format!("mkdir -p /boot; touch {IMAGE}")).await?;
+    let before = Snapshot::take(test).await?;
+
+    for _ in 0..2 {
+        let text = test.expect(config, PATCH, 1).await?;
+        test.check_contains(&text, "after a reboot, the kernel 99.");
+        before.check_reboots(test, &[0, 0, 1]).await?;
+    }
+    worker.sh(&format!("rm {IMAGE}")).await.map(drop)
+}
+
 async fn kernel(test: &mut TestContext, config: &Config) -> Result<()> {
     offer(&test.lab, "kernel").await?;
     let before = Snapshot::take(test).await?;
 
     let text = while_serving(test, config, PATCH, 0).await?;
 
-    test.check_contains(&text, "after a reboot, the kernel 99.0.0-1 is installed");
     before.check_reboots(test, &[1; 3]).await?;
     hosts::check_versions(test, "linux-image-99", &["1.0"; 3]).await?;
     if config.to_yaml().contains("kind: swarm") {
@@ -321,7 +373,7 @@ async fn breaking(test: &mut TestContext, config: &Config) -> Result<()> {
     for _ in 0..2 {
         let text = while_serving(test, config, PATCH, 1).await?;
         test.check_contains(&text, "`web`");
-        hosts::check_versions(test, "intel-microcode", &["1.3", "1.3", "1.2"]).await?;
+        hosts::check_versions(test, "wireguard-lab", &["1.2", "1.2", "1.1"]).await?;
         before.check_reboots(test, &[1, 1, 0]).await?;
     }
     Ok(())
