@@ -61,7 +61,12 @@ pub(crate) fn run(seed: u64) -> Result<(), String> {
             }
         }
         check_patched(&cluster).map_err(after)?;
-        must_succeed(&cluster.run(&["patch", "--dry-run", "--only", others], None).await?).map_err(after)
+        must_succeed(
+            &cluster
+                .run(&["patch", "--dry-run", "--only", others], None)
+                .await?,
+        )
+        .map_err(after)
     });
     disturbed.map_err(|why| format!("patch on {layout:?}\n{plan}\n{why}"))
 }
