@@ -5,7 +5,7 @@
 //! | [admit](Turn::admit) | unfinished turns of other hosts; an earlier command or install; the workloads on other nodes; etcd |
 //! | [record](Turn::record) | the mounts, the network and the start of a container; the progress of a roll; the workloads |
 //! | [take down](Turn::take_down) | pin the services with local data; store the containers; stop tasks within their grace periods |
-//! | change | the steps of the phase: `before` hooks, the canary and the drain, the change itself |
+//! | change | the steps of the phase: `before` hooks, an early install, the canary and the drain, the change itself |
 //! | [confirm](Turn::confirm) | the mounts, the network and the start of a container |
 //! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; unpin |
 //! | [conclude](Turn::conclude) | after the `after` hooks: no other service has died |
