@@ -21,6 +21,7 @@ mod interrupted;
 mod isolation;
 mod logins;
 mod machines;
+mod manual;
 mod mixed;
 mod msr;
 mod network_paths;

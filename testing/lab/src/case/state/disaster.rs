@@ -8,8 +8,8 @@ use serde_json::json;
 use super::site::{DATA, Site, hosts_where};
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
+use crate::case::manual::{Section, shell};
 use crate::case::swarm::recovery::{add, back_up, lose};
-use crate::command::Cmd;
 use crate::lab::Config;
 use crate::lab::database::Database;
 
@@ -72,24 +72,11 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
 /// Runs the block of the manual that contains `word`, in a directory with the configuration.
 async fn follow_manual(test: &TestContext, config: &Config, word: &str) -> Result<()> {
-    let (_, section) = MANUAL
-        .split_once("\n## Back up your data\n")
-        .context("the manual has no such section")?;
-    let blocks = section.split("```sh\n").skip(1);
-    let mut blocks = blocks.filter_map(|rest| rest.split("```").next());
-    let block = blocks.find(|block| block.contains(word));
-    let block = block.with_context(|| format!("the manual has no block with `{word}`"))?;
+    let block = Section::find(MANUAL, "Back up your data")?.block("sh", word)?;
     let home = test.lab.host("m3")?.ip.to_string();
+    let script = block.replace("shop_", "site_").replace("10.0.0.13", &home);
     test.save(config)?;
-    let programs = test.launchpad()?.binary().parent();
-    Cmd::new("sh")
-        .args(["-ec", r#"cd "$1"; HOME=$2 PATH=$3:$PATH sh -ec "$4""#, "sh"])
-        .args([test.lab.dir(), &test.lab.home()])
-        .arg(programs.context("the binary has no directory")?)
-        .arg(block.replace("shop_", "site_").replace("10.0.0.13", &home))
-        .run()
-        .await
-        .map(drop)
+    shell(test, &script)?.run().await.map(drop)
 }
 
 /// Loses one of two managers again and again, in a swarm with a custom address pool, which is forced twice.
