@@ -165,6 +165,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::patch::run_mixed(test)),
     },
     Case {
+        name: "hard/patch-real",
+        about: "after Debian's real updates, no process uses a replaced library, and a database has its rows",
+        hosts: &["m1", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::patch::real::run(test)),
+    },
+    Case {
         name: "hard/swarm-debian-13",
         about: "the same on Debian 13; `reset` keeps the engine, its settings and its data",
         hosts: &["m1", "m2", "m3", "w1"],
@@ -1011,8 +1020,8 @@ impl fmt::Display for Outcome {
 /// The name prefix of slow test cases, which run only on request.
 const HARD: &str = "hard/";
 
-/// The name prefix of the slow test cases about state, none of which needs hosts with rpm.
-const STATE: &str = "hard/state-";
+/// The name prefixes of the slow test cases that need no hosts with rpm.
+const WITHOUT_RPM: [&str; 3] = ["hard/state-", "hard/patch-real", "hard/upkeep"];
 
 /// The name prefix of benchmarks. They check nothing, and run only on request.
 const BENCH: &str = "bench/";
@@ -1039,7 +1048,9 @@ pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
 pub(crate) fn systems(cases: &[&Case]) -> Systems {
     let mut systems = Flavour::systems(cases.iter().map(|case| case.flavour));
     systems.has_stand_ins = true;
-    let may_add_rpm = |case: &&Case| case.is_hard() && !case.name.starts_with(STATE);
+    let may_add_rpm = |case: &&Case| {
+        case.is_hard() && !WITHOUT_RPM.iter().any(|start| case.name.starts_with(start))
+    };
     systems.has_rpm |= cases.iter().any(may_add_rpm);
     systems
 }

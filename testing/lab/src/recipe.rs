@@ -1,5 +1,6 @@
 //! Builds the lab's images, packages and keys. Each is cached under a hash of its inputs (its recipe).
 
+mod apt;
 pub(crate) mod archive;
 pub(crate) mod base;
 pub(crate) mod busybox;
@@ -11,6 +12,7 @@ pub(crate) mod keys;
 pub(crate) mod machine;
 pub(crate) mod packages;
 pub(crate) mod postgres;
+pub(crate) mod real_updates;
 pub(crate) mod repository;
 pub(crate) mod rpm;
 pub(crate) mod rpm_host;

@@ -648,6 +648,18 @@ END
         plant: |lab| Box::pin(on(lab, "m1", "docker service scale web=0")),
     },
     Fault {
+        name: "library-replaced",
+        case: "hard/patch-real",
+        moment: "patched",
+        about: "a library is replaced while sshd uses it",
+        sign: "w1 still uses replaced libraries",
+        plant: |lab| {
+            let script = "file=$(realpath /lib/x86_64-linux-gnu/libz.so.1)
+                cp $file $file.new && mv $file.new $file";
+            Box::pin(on(lab, "w1", script))
+        },
+    },
+    Fault {
         name: "no-canary",
         case: "hard/swarm-canary",
         moment: "deployed",

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use futures_util::future::select_ok;
+use jiff::Timestamp;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -87,6 +88,8 @@ pub(crate) struct Writer {
     addresses: Vec<SocketAddr>,
     last_row: u64,
     acknowledged: BTreeSet<u64>,
+    /// When each row was acknowledged.
+    times: Vec<Timestamp>,
 }
 
 impl Writer {
@@ -96,11 +99,20 @@ impl Writer {
             addresses: traffic::addresses(hosts, &[PORT]),
             last_row: 0,
             acknowledged: BTreeSet::new(),
+            times: Vec::new(),
         }
     }
 
     pub(crate) fn acknowledged(&self) -> usize {
         self.acknowledged.len()
+    }
+
+    /// Returns the longest time between two rows that were acknowledged after `since`.
+    pub(crate) fn longest_outage(&self, since: Timestamp) -> Duration {
+        let pairs = self.times.array_windows();
+        let gaps = pairs.filter(|[earlier, _]| *earlier >= since);
+        let gaps = gaps.map(|[earlier, later]| later.duration_since(*earlier).unsigned_abs());
+        gaps.max().unwrap_or_default()
     }
 
     /// Writes rows until `work` has finished.
@@ -149,7 +161,12 @@ impl Writer {
         let addresses = self.addresses.iter();
         let inserts = addresses.map(|address| Box::pin(insert(*address, &request)));
         let first = tokio::time::timeout(TIMEOUT, select_ok(inserts)).await;
-        matches!(first, Ok(Ok(_))) && self.acknowledged.insert(self.last_row)
+        let is_acknowledged = matches!(first, Ok(Ok(_)));
+        if is_acknowledged {
+            self.acknowledged.insert(self.last_row);
+            self.times.push(Timestamp::now());
+        }
+        is_acknowledged
     }
 }
 

@@ -1,9 +1,11 @@
-//! Offers the repositories of [`crate::recipe::updates`] to the hosts.
+//! Offers repositories with updates to the hosts.
+
+use std::path::Path;
 
 use anyhow::Result;
 use futures_util::future::try_join_all;
 
-use super::Lab;
+use super::{Host, Lab};
 use crate::command::Cmd;
 use crate::recipe::updates::{self, Format};
 
@@ -44,12 +46,26 @@ pub(crate) async fn offer(lab: &Lab, name: &str) -> Result<()> {
         let has_dpkg = !host.sh(&script).await?.text().is_empty();
         let format = if has_dpkg { Format::Deb } else { Format::Rpm };
         let built = updates::ensure(&lab.paths, &lab.images.keys, format, lab.progress).await?;
-        Cmd::new("docker")
-            .arg("cp")
-            .arg(built.join(name))
-            .arg(format!("{}:{REPOSITORY}", host.container()))
-            .run()
-            .await?;
+        put(host, &built.join(name), REPOSITORY).await?;
     }
     Ok(())
+}
+
+/// Makes a suite of the apt repository in `dir` the only package source of all hosts.
+pub(crate) async fn offer_only(lab: &Lab, dir: &Path, suite: &str) -> Result<()> {
+    let script = format!(
+        "rm -rf {REPOSITORY}; echo 'deb copy:{REPOSITORY} {suite} main' >/etc/apt/sources.list"
+    );
+    for host in &lab.hosts {
+        host.sh(&script).await?;
+        put(host, dir, REPOSITORY).await?;
+    }
+    Ok(())
+}
+
+/// Copies a directory of this machine to a path that does not exist on the host.
+pub(crate) async fn put(host: &Host, dir: &Path, to: &str) -> Result<()> {
+    let to = format!("{}:{to}", host.container());
+    let copy = Cmd::new("docker").arg("cp").arg(dir).arg(to);
+    copy.run().await.map(drop)
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use super::base::{Base, RootFs};
+use super::base::Base;
 use super::keys::Keys;
 use super::repository::{Suite, UBUNTU, publish};
 use crate::cache::{Cache, Recipe};
@@ -86,20 +86,20 @@ async fn make(part: &Path, paths: &Paths, keys: &Keys, base: &Base) -> Result<()
         .args(PRESENT)
         .run()
         .await?;
-    publish_downloads(&root, part, UBUNTU, keys).await?;
+    publish_downloads(&root.dir, part, UBUNTU, keys).await?;
     root.discard()
 }
 
 /// Moves the packages that apt has downloaded in `root` into a signed repository in `dir`.
 pub(super) async fn publish_downloads(
-    root: &RootFs,
+    root: &Path,
     dir: &Path,
     suite: Suite,
     keys: &Keys,
 ) -> Result<()> {
     let to = dir.join(suite.pool("main"));
     std::fs::create_dir_all(&to).with_context(|| format!("cannot create `{}`", to.display()))?;
-    let from = root.path("var/cache/apt/archives");
+    let from = root.join("var/cache/apt/archives");
     for entry in std::fs::read_dir(&from).context("cannot read apt's archives")? {
         let path = entry.context("cannot read apt's archives")?.path();
         if let (Some("deb"), Some(name)) = (

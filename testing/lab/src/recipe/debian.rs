@@ -66,7 +66,7 @@ impl Release {
         }
     }
 
-    fn suite(self) -> Suite {
+    pub(super) fn suite(self) -> Suite {
         Suite {
             name: self.codename(),
             origin: "Debian",
@@ -160,5 +160,5 @@ async fn make_archive(root: &RootFs, dir: &Path, keys: &Keys, release: Release) 
         .args(offered(release))
         .run()
         .await?;
-    archive::publish_downloads(root, dir, release.suite(), keys).await
+    archive::publish_downloads(&root.dir, dir, release.suite(), keys).await
 }

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use super::apt::Apt;
 use super::keys::Keys;
 use super::repository::{SUITE, UBUNTU, publish};
 use crate::cache::{Cache, Recipe, remove};
 use crate::command::Cmd;
-use crate::machine::mirror;
 use crate::paths::{Paths, write, write_mode};
 use crate::progress::Progress;
 
@@ -174,52 +174,12 @@ async fn make(packages: &Packages, paths: &Paths, keys: &Keys) -> Result<()> {
     remove(&work)
 }
 
-/// Downloads packages with an isolated apt that shares only this machine's mirror and settings.
+/// Downloads packages of one suite, and returns their directory below `root`.
 pub(super) async fn download(root: &Path, suite: &str, packages: &[&str]) -> Result<PathBuf> {
-    for dir in [
-        "etc/apt/apt.conf.d",
-        "etc/apt/preferences.d",
-        "var/lib/apt/lists/partial",
-        "var/cache/apt/archives/partial",
-        "debs",
-    ] {
-        std::fs::create_dir_all(root.join(dir))
-            .with_context(|| format!("cannot create `{dir}`"))?;
-    }
-    write(&root.join("var/lib/dpkg/status"), "")?;
-    write(
-        &root.join("etc/apt/apt.conf.d/99machine"),
-        mirror::settings()?,
-    )?;
-    let archive = mirror::find()?;
-    let keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
-    write(
-        &root.join("etc/apt/sources.list"),
-        format!("deb [signed-by={keyring}] {archive} {suite} main\n"),
-    )?;
-    let apt = |args: &[&str]| {
-        Cmd::new("apt-get")
-            .arg("-o")
-            .arg(format!("Dir={}", root.display()))
-            .arg("-o")
-            .arg(format!(
-                "Dir::State::status={}",
-                root.join("var/lib/dpkg/status").display()
-            ))
-            .args([
-                "-o",
-                "Dir::Etc::sourceparts=/nonexistent",
-                "-o",
-                "APT::Architecture=amd64",
-            ])
-            .args(["-o", "APT::Sandbox::User=root"])
-            .args(args)
-            .inside(&root.join("debs"))
-            .within(Duration::from_secs(600))
-    };
-    apt(&["update", "-qq"]).run().await?;
-    apt(&["download", "-qq"]).args(packages).run().await?;
-    Ok(root.join("debs"))
+    let debs = root.join("debs");
+    let apt = Apt::open(root, &[suite]).await?;
+    apt.download(packages, &debs).await?;
+    Ok(debs)
 }
 
 /// Finds a package in a directory.

@@ -2,6 +2,7 @@
 
 mod dpkg;
 mod hosts;
+pub(crate) mod real;
 
 use std::time::Duration;
 

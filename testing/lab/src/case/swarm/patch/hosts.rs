@@ -20,6 +20,16 @@ systemctl enable --quiet count-boots.service
 : >/srv/boots
 "#;
 
+/// Prints each deleted library that a process has mapped, with the name of that process. Containers
+/// have their own PID namespace. A process can end at any time, so read errors are ignored.
+const STALE_LIBRARIES: &str = r#"
+host=$(readlink /proc/1/ns/pid)
+for process in /proc/[0-9]*; do
+    [ "$(readlink $process/ns/pid)" = "$host" ] || continue
+    grep -o '/.*\.so[^/]* (deleted)$' $process/maps | sed "s|^|$(tr -cd a-z- <$process/comm): |"
+done 2>/dev/null | sort -u
+"#;
+
 /// Runs a script on all hosts, and returns the outputs in their order.
 pub(super) async fn on_all(test: &TestContext, script: &str) -> Result<Vec<String>> {
     let all = try_join_all(test.lab.hosts.iter().map(|host| host.sh(script))).await?;
@@ -45,6 +55,21 @@ pub(super) async fn check_versions(
         found.join(" "),
         wanted.join(" "),
     );
+    Ok(())
+}
+
+/// Returns the deleted libraries that each host still uses outside its containers.
+pub(super) async fn stale_libraries(test: &TestContext) -> Result<Vec<String>> {
+    on_all(test, STALE_LIBRARIES).await
+}
+
+pub(super) async fn check_libraries(test: &mut TestContext) -> Result<()> {
+    let found = stale_libraries(test).await?;
+    for (host, stale) in test.lab.hosts.clone().iter().zip(found) {
+        test.check(stale.is_empty(), || {
+            format!("{} still uses replaced libraries:\n{stale}", host.name)
+        });
+    }
     Ok(())
 }
 
