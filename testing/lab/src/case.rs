@@ -174,6 +174,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(swarm::patch::real::run(test)),
     },
     Case {
+        name: "hard/upkeep",
+        about: "the manual's recipes undo an update, rotate the key, restrain another updater, and reach Debian 13",
+        hosts: &["m1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(swarm::patch::upkeep::run(test)),
+    },
+    Case {
         name: "hard/swarm-debian-13",
         about: "the same on Debian 13; `reset` keeps the engine, its settings and its data",
         hosts: &["m1", "m2", "m3", "w1"],

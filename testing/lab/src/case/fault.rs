@@ -660,6 +660,14 @@ END
         },
     },
     Fault {
+        name: "hold-forgotten",
+        case: "hard/upkeep",
+        moment: "undone",
+        about: "the package whose update was undone is not held",
+        sign: "the versions of zlib1g",
+        plant: |lab| Box::pin(on(lab, "m1", "apt-mark unhold zlib1g")),
+    },
+    Fault {
         name: "no-canary",
         case: "hard/swarm-canary",
         moment: "deployed",

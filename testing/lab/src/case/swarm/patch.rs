@@ -3,6 +3,7 @@
 mod dpkg;
 mod hosts;
 pub(crate) mod real;
+pub(crate) mod upkeep;
 
 use std::time::Duration;
 
