@@ -11,7 +11,7 @@ use super::hosts::{self, Snapshot, on_all};
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
 use crate::case::state::site::Site;
-use crate::case::swarm::serving::while_serving;
+use crate::case::swarm::serving::{web, while_serving};
 use crate::lab::database::Database;
 use crate::lab::launchpad::DEADLINE;
 use crate::lab::updates::{offer_only, put};
@@ -89,6 +89,10 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let config = test.lab.swarm_config();
     test.expect(&config, &["apply"], 0).await?;
     downgrade(test, &real).await?;
+    // Moving the last replica of a replicated service would add a minute to each round.
+    let web = web("true").replace("{{.Task.Slot}}", "1");
+    let create = format!("docker service create --quiet --mode global {web}");
+    test.lab.host("m1")?.sh(&create).await?;
     let site = Site::deploy(test, Database::Postgres, WORKER).await?;
     let mut cluster = Cluster {
         config,
