@@ -53,6 +53,8 @@ pub struct Fold {
     pub(crate) inactive: BTreeMap<String, String>,
     /// When each host that is out of service began its first disruptive step.
     down_since_ms: BTreeMap<String, u64>,
+    /// The phase and the host of each planned drain.
+    planned_drains: BTreeSet<(String, String)>,
     /// The change of a host's availability that the latest event caused, if any.
     pub(crate) transition: Option<Transition>,
     pub counts: Counts,
@@ -558,6 +560,10 @@ impl Fold {
 
     fn add_steps(&mut self, plan: &PlanReport) {
         for step in &plan.steps {
+            if step.has(Effect::Drains) {
+                let key = (step.phase.clone(), step.host.clone());
+                self.planned_drains.insert(key);
+            }
             let phase = self.phase_mut(&step.phase);
             phase
                 .hosts
@@ -603,9 +609,11 @@ impl Fold {
 
     fn start_step(&mut self, step: &PlannedStep, at_ms: u64) {
         self.held.remove(&step.host);
-        let interrupts = [Effect::Drains, Effect::StopsEngine, Effect::RunsCommand]
-            .into_iter()
-            .any(|effect| step.has(effect));
+        let key = (step.phase.clone(), step.host.clone());
+        // During an install that precedes its drain, a host is still in service.
+        let interrupts = step.has(Effect::Drains)
+            || step.has(Effect::StopsEngine)
+            || step.has(Effect::RunsCommand) && !self.planned_drains.contains(&key);
         if interrupts
             && step.changes_host()
             && step.losses.is_empty()
@@ -630,7 +638,6 @@ impl Fold {
             since_ms: at_ms,
             progress: None,
         };
-        let key = (step.phase.clone(), step.host.clone());
         self.steps.insert(key, running);
     }
 

@@ -73,8 +73,9 @@ async fn after_a_failed_early_install_the_host_stays_in_service_with_its_mark() 
     let script = "echo the disk is gone; echo run this:; echo dpkg --configure -a; exit 1";
     site.fleet.offer_update("libc6", script);
 
-    let ran = site.expect("patch --yes --quiet", 1).await;
+    let ran = site.expect("patch --yes", 1).await;
 
+    assert!(!ran.stderr.contains("out of service"), "{}", ran.stderr);
     assert_eq!(
         ran.stderr.matches("the disk is gone").count(),
         1,
