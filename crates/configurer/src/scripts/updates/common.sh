@@ -23,11 +23,11 @@ job=$volatile/job
 
 # Succeeds while an install is running, also that of a killed run.
 is_installing() {
-  [ ! -e $job/status ] && [ -s $job/pid ] && kill -0 "$(cat $job/pid)" 2>/dev/null
+  [ ! -e "$job/status" ] && [ -s "$job/pid" ] && kill -0 "$(cat "$job/pid")" 2>/dev/null
 }
 
 is_own_job() {
-  [ "$(cat $job/owner 2>/dev/null)" = "$dir" ]
+  [ "$(cat "$job/owner" 2>/dev/null)" = "$dir" ]
 }
 
 # Prints the packages, and the evidence for a reboot.

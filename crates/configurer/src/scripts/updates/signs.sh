@@ -42,11 +42,10 @@ other_updaters() {
   # Most hosts mention the setting only in a comment, and need no `apt-config`.
   if [ -x /usr/bin/unattended-upgrade ] &&
     grep -qsE '^[^/#]*Automatic-Reboot ' /etc/apt/apt.conf /etc/apt/apt.conf.d/*; then
-    # shellcheck disable=SC2046 # Without quotes, the settings become one line.
-    case $(echo $(apt-config shell on APT::Periodic::Unattended-Upgrade \
-      reboots Unattended-Upgrade::Automatic-Reboot/b)) in
+    case $(apt-config shell on APT::Periodic::Unattended-Upgrade \
+      reboots Unattended-Upgrade::Automatic-Reboot/b) in
       "on='0'"*) ;;
-      on=*" reboots='true'") echo rebooted-by unattended-upgrades ;;
+      on=*"reboots='true'") echo rebooted-by unattended-upgrades ;;
     esac
   fi
   for timer in /etc/systemd/system/timers.target.wants/dnf-automatic*; do
