@@ -70,19 +70,11 @@ impl Look {
             update.from = update.from.take().or_else(|| old?.first().cloned());
         }
         let held: Vec<(String, String)> = packages(section(output, "held")?).collect();
-        if let Some(possible) = Transaction::unhindered(manager, section(output, "unhindered")?) {
-            let is_hidden = |name: &String| held.iter().any(|(own, _)| own == name);
-            let waiting = possible.into_iter().filter(|name| {
-                state.installed.contains_key(name)
-                    && !transaction.updates.contains_key(name)
-                    && !is_hidden(name)
-            });
-            transaction.on_hold = waiting.collect();
-            let Transaction {
-                kept_back, on_hold, ..
-            } = &mut transaction;
-            kept_back.retain(|name| !on_hold.contains(name) && !is_hidden(name));
-        }
+        // A package that launchpad hides is reported as such.
+        let may_wait = |name: &str| {
+            state.installed.contains_key(name) && held.iter().all(|(own, _)| own != name)
+        };
+        transaction.explain(manager, section(output, "unhindered")?, may_wait);
         // A run keeps this for every host.
         Arc::make_mut(&mut state.installed)
             .retain(|name, _| transaction.updates.contains_key(name));

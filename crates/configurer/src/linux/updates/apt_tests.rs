@@ -58,10 +58,12 @@ fn an_update_removes_only_old_kernels_and_shows_them_first() {
     );
 }
 
-/// `engine` 3 needs `lib` 3, `broken` 2 needs a missing package, and `staged` 2 has reached no host.
+/// `engine` 3 needs `lib` 3, `broken` and `excused` 2 need a missing package, and `staged` 2 has reached no host.
 const BLOCKED: &str = r#"
 build broken 1 ''
 build broken 2 'Depends: missing\n'
+build excused 1 ''
+build excused 2 'Depends: missing\n'
 build staged 1 ''
 build staged 2 'Phased-Update-Percentage: 0\n'
 build lib 3 ''
@@ -69,8 +71,8 @@ build engine 3 'Depends: lib (>= 3)\n'
 echo 'APT::Get::Show-Versions true; APT::Get::Never-Include-Phased-Updates true;' >/etc/apt/apt.conf
 rm /var/lib/apt/lists/*Packages*
 apt-get update -qq
-apt-get -qq install lib=2 engine=2 broken=1 staged=1
-apt-mark hold lib
+apt-get -qq install lib=2 engine=2 broken=1 excused=1 staged=1
+apt-mark hold lib excused
 "#;
 
 #[test]
@@ -92,6 +94,6 @@ fn only_an_update_that_no_hold_explains_is_kept_back() {
     assert_eq!(Vec::from_iter(transaction.kept_back), ["broken"]);
     assert_eq!(
         Vec::from_iter(transaction.on_hold),
-        ["engine", "lib", "staged"]
+        ["engine", "excused", "lib", "staged"]
     );
 }

@@ -26,8 +26,7 @@ pub struct Transaction {
     pub removals: BTreeSet<(String, String)>,
     /// The packages whose update a dependency prevents.
     pub kept_back: BTreeSet<String>,
-    /// The packages whose update waits for a hold, or for its turn in a staged release. zypper does
-    /// not tell them from those that are kept back.
+    /// The packages whose update waits for a hold, or for its turn in a staged release.
     pub on_hold: BTreeSet<String>,
 }
 
@@ -44,21 +43,28 @@ impl Transaction {
         parsed.ok_or(UnexpectedAnswer("the list of updates"))
     }
 
-    /// Returns the names of the updates in the output of `unhindered`, unless it has not run or has failed.
-    pub(super) fn unhindered(manager: Manager, output: &str) -> Option<Vec<String>> {
-        if manager != Manager::Zypper {
-            return Some(
-                Self::parse(manager, output)
-                    .ok()?
-                    .updates
-                    .into_keys()
-                    .collect(),
-            );
+    /// Tells held updates from those that are kept back, with the output of `unhindered`. That is
+    /// empty or unreadable if it has not run, or has failed. `may_wait` selects the packages to name.
+    pub(super) fn explain(
+        &mut self,
+        manager: Manager,
+        output: &str,
+        may_wait: impl Fn(&str) -> bool,
+    ) {
+        let possible = match manager {
+            Manager::Apt | Manager::Dnf => Self::parse(manager, output).ok(),
+            Manager::Zypper => zypper_offers(output),
+        };
+        let Some(possible) = possible else { return };
+        if manager == Manager::Zypper {
+            self.kept_back = possible.kept_back;
         }
-        let list = element(output, "update-list")?;
-        let names = list.descendants().filter(|it| it.has_tag_name("update"));
-        let names = names.filter_map(|update| update.attribute("name"));
-        Some(names.map(str::to_owned).collect())
+        let waiting = possible.updates.into_keys();
+        let waiting = waiting.filter(|name| may_wait(name) && !self.updates.contains_key(name));
+        self.on_hold.extend(waiting);
+        let on_hold = &self.on_hold;
+        self.kept_back
+            .retain(|name| may_wait(name) && !on_hold.contains(name));
     }
 
     /// Reads the paths in zypper's cache, such as `…/docker-ee-25.0.8-1.x86_64.rpm`.
@@ -127,8 +133,12 @@ fn apt(output: &str) -> Option<Transaction> {
         .skip_while(|line| !line.ends_with("have been kept back:"))
         .skip(1);
     let kept = kept.take_while(|line| line.starts_with(' '));
-    let kept = kept.flat_map(str::split_whitespace);
-    found.kept_back = kept.map(str::to_owned).collect();
+    let holds = output.lines().filter_map(|line| line.strip_prefix("Hold "));
+    let holds: BTreeSet<&str> = holds.collect();
+    (found.on_hold, found.kept_back) = kept
+        .flat_map(str::split_whitespace)
+        .map(str::to_owned)
+        .partition(|name| holds.contains(name.as_str()));
     // `2 upgraded, 1 newly installed, 1 reinstalled, 0 to remove and 3 not upgraded.`
     let summary = output
         .lines()
@@ -229,6 +239,21 @@ fn zypper(output: &str) -> Option<Transaction> {
     (is_empty == output.contains("Nothing to do")).then_some(found)
 }
 
+/// Reads the `<update>` elements of `<update-list>`, and the lines `blocked NAME` after it.
+fn zypper_offers(output: &str) -> Option<Transaction> {
+    let mut found = Transaction::default();
+    let blocked = output.lines().filter_map(|it| it.strip_prefix("blocked "));
+    found.kept_back = blocked.map(str::to_owned).collect();
+    let list = element(output, "update-list")?;
+    for update in list.descendants().filter(|it| it.has_tag_name("update")) {
+        let name = update.attribute("name")?;
+        if !found.kept_back.contains(name) {
+            found.add(name, None, update.attribute("edition")?);
+        }
+    }
+    Some(found)
+}
+
 /// Parses one element of zypper's output. Plug-ins may print other text around it.
 fn element<'o>(output: &'o str, name: &str) -> Option<Document<'o>> {
     let (start, end) = (format!("<{name}"), format!("</{name}>"));
@@ -288,6 +313,17 @@ mod tests {
             );
             assert!(Transaction::parse(manager, "").is_err(), "{manager:?}");
         }
+    }
+
+    #[test]
+    fn only_a_blocked_update_of_zypper_is_kept_back() {
+        let mut found = zypper(ZYPPER).unwrap();
+        let offers = include_str!("../../../tests/updates/zypper-unhindered.txt");
+
+        found.explain(Manager::Zypper, offers, |name| name != "plain");
+
+        assert_eq!(Vec::from_iter(found.kept_back), ["broken"]);
+        assert_eq!(Vec::from_iter(found.on_hold), ["engine", "foreign", "lib"]);
     }
 
     #[test]

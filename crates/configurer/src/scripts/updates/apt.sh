@@ -72,7 +72,10 @@ upgrade() {
 # Without its lock, apt ignores an interrupted dpkg.
 simulation='-s -o Debug::NoLocking=1 -o APT::Get::Show-Versions=false'
 
-resolve() { upgrade "$simulation" "$@"; }
+resolve() {
+  upgrade "$simulation" "$@" || return
+  apt-mark showhold | sed 's/^/Hold /'
+}
 
 unhindered() {
   ! grep -q ' 0 not upgraded' "$dir/resolved" || return 0

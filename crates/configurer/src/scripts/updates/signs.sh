@@ -41,6 +41,7 @@ other_updaters() {
   [ ! -e /run/systemd/shutdown/scheduled ] || echo shutdown-scheduled
   # Most hosts mention the setting only in a comment, and need no `apt-config`.
   if [ -x /usr/bin/unattended-upgrade ] &&
+    [ "$(readlink /etc/systemd/system/apt-daily-upgrade.timer)" != /dev/null ] &&
     grep -qsE '^[^/#]*Automatic-Reboot ' /etc/apt/apt.conf /etc/apt/apt.conf.d/*; then
     case $(apt-config shell on APT::Periodic::Unattended-Upgrade \
       reboots Unattended-Upgrade::Automatic-Reboot/b) in

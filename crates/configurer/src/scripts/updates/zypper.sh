@@ -68,7 +68,29 @@ resolve() {
   printf '%s\n' "$said"
 }
 
-unhindered() { private --xmlout list-updates --all; }
+is_installable() {
+  ZYPP_CONF=$dir/unlocked.conf zypper --non-interactive --no-refresh $places \
+    install --dry-run --auto-agree-with-licenses --allow-vendor-change "$@" >/dev/null 2>&1
+  # The status for a problem with dependencies.
+  [ $? != 4 ]
+}
+
+# zypper does not say why it omits an update, so this tries the omitted ones without any lock.
+unhindered() {
+  all=$(private --xmlout list-updates --all) || return
+  printf '%s\n' "$all"
+  printf '%s\n[main]\nlocksfile.path = /dev/null\n' "$(settings)" >"$dir/unlocked.conf"
+  omitted=
+  for update in $(printf '%s\n' "$all" | tr '<' '\n' |
+    sed -n 's/^update .* name="\([^"]*\)" edition="\([^"]*\)".*/\1=\2/p'); do
+    grep -Fq " name=\"${update%%=*}\"" "$dir/resolved" ||
+      grep -Fxq "solvable_name: ${update%%=*}" "$dir/locks" || omitted="$omitted $update"
+  done
+  if [ -z "$omitted" ] || is_installable $omitted; then return 0; fi
+  for update in $omitted; do
+    is_installable "$update" || echo "blocked ${update%%=*}"
+  done
+}
 
 download() {
   upgrade '' --download-only || return

@@ -43,6 +43,7 @@ const INSTALL_UPDATER: &str = r#"
 set -e
 apt-get update -qq
 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq unattended-upgrades
+systemctl unmask --quiet apt-daily-upgrade.timer
 cat >>/etc/apt/apt.conf.d/50unattended-upgrades <<END
 Unattended-Upgrade::Automatic-Reboot "true";
 Unattended-Upgrade::Origins-Pattern { "origin=Lab"; };
