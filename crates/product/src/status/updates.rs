@@ -18,8 +18,9 @@ pub(super) fn check(hosts: &Hosts, now: i64, problems: &mut Problems<'_>) -> Opt
     let run = &hosts.run;
     for (id, facts) in hosts.facts() {
         let own = &facts.system.update_signs;
-        let reasons = own.reasons().into_iter();
-        problems.extend(reasons.map(|reason| signs::needs_reboot(run, id, own, &reason)));
+        // One reboot ends all reasons, and the last one is the most specific.
+        let reason = own.new_reasons().pop().or_else(|| own.reasons().pop());
+        problems.extend(reason.map(|reason| signs::needs_reboot(run, id, own, &reason)));
         problems.extend(signs::other_updaters(id, own));
     }
     let times = hosts

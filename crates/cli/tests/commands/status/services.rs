@@ -95,6 +95,24 @@ async fn a_service_without_a_replica_is_an_error_once_it_outlasts_a_deployment()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_crash_loop_is_an_error_among_many_services() {
+    let site = installed(&["m1"], &[]).await;
+    let many = format!("for n in $(seq 200); do {CREATE} idle$n --replicas 0 nginx; done");
+    site.on("m1", &many).await;
+    site.on(
+        "m1",
+        &format!("{CREATE} api busybox sh -c 'sleep 3; exit 1'"),
+    )
+    .await;
+    minutes(3).await;
+
+    for _ in 0..10 {
+        site.expect("status --quiet", 1).await;
+        site.on("m1", "sleep 1").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn deployments_single_crashes_and_jobs_are_no_errors() {
     let site = installed(&["m1", "w1"], &[]).await;
     for service in [

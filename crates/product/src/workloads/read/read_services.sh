@@ -2,7 +2,8 @@
 #
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
-#    `incomplete` to add all specifications, but of more than 200 services, only the tasks of those that may lack some
+#    `incomplete` to add all specifications, but of more than 200 services, only the tasks of those that may lack some,
+#      or keep crashing
 set -eu
 detail=$1
 services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
@@ -16,6 +17,15 @@ if [ "$detail" = incomplete ]; then
   # The counts of a global service omit the tasks that are not replaced. Any count includes a task that is about to crash.
   if [ "$(printf '%s\n' "$ids" | wc -l)" -gt 200 ]; then
     ids=$(printf '%s\n' "$services" | awk '$5 != "job" { split($5, n, "/"); if ($4 == "global" || n[1] != n[2]) print $2 }')
+    # `docker service ps` asks once for each service. The filter is {"desired-state":["shutdown"]}.
+    ended=$(curl -fsS --max-time 60 --noproxy '*' --unix-socket /var/run/docker.sock \
+      'http://localhost/tasks?filters=%7B%22desired-state%22%3A%5B%22shutdown%22%5D%7D')
+    crashing=$(printf '%s\n' "$ended" | grep -oE '"ServiceID":"[a-z0-9]+"|"State":"failed"' |
+      awk -F '"' '$2 == "ServiceID" { id = substr($4, 1, 12) } $2 == "State" && ++failed[id] == 3 { print id }')
+    for id in $crashing; do
+      # An agent of MKE is not listed, and a service may have been removed.
+      case $services in *"service $id "*) ids=$(printf '%s\n' "$ids" "$id" | sed '/^$/d' | sort -u) ;; esac
+    done
   fi
   [ -n "$ids" ] || exit 0
 else
