@@ -180,13 +180,13 @@ pub(crate) fn before_rollout(hosts: &Hosts) -> Vec<Finding> {
     refused.map(|(id, it)| it.error(run, *id)).collect()
 }
 
-/// Fails an `apply` that has left a selected host drained.
+/// Fails an `apply` that has left a selected host half changed.
 pub(crate) fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
     let held_back = hosts.cluster.held_back.iter();
     let left = held_back.filter_map(|(node, reason)| Some((host_of(hosts, node)?, reason)));
     let left: BTreeMap<_, _> = left.filter(|(host, _)| cx.run.may_change(*host)).collect();
     let Some(first) = left.values().next() else {
-        return Ok(());
+        return in_service(cx, hosts);
     };
     let names: Vec<&str> = left.keys().map(|host| cx.run.name(*host)).collect();
     let failure = Failure {
@@ -198,4 +198,17 @@ pub(crate) fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(),
         ..(*first).clone()
     };
     cx.enforce(None, failure)
+}
+
+/// Like [`conclude`], for a host whose command has failed before any drain.
+fn in_service(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result<(), Failure> {
+    let run = &cx.run;
+    if !matches!(run.inputs.job, Job::Apply(_)) || run.skips(CheckId::FailedCommand) {
+        return Ok(());
+    }
+    let mut all = all(hosts).into_iter();
+    match all.find(|(host, _)| run.may_change(*host)) {
+        Some((host, change)) => Err(change.error(run, host).into_failure(&cx.roster)),
+        None => Ok(()),
+    }
 }
