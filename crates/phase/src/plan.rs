@@ -221,6 +221,13 @@ impl PlannedStep {
 /// Precedes the name of a package in the [`Prediction`] of its version.
 pub const PACKAGES: &str = "packages.";
 
+impl PlannedStep {
+    /// Returns whether a prediction is an update of `patch`. Other commands have facts about packages.
+    pub fn is_update(&self, prediction: &Prediction) -> bool {
+        self.phase.starts_with("patch-") && prediction.fact.starts_with(PACKAGES)
+    }
+}
+
 /// A fact of a host before and after a step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prediction {

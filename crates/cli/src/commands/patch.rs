@@ -85,10 +85,18 @@ fn table(rows: &[overview::Row]) -> Table {
         table.row([
             Some(row.host.clone()),
             Some(row.kernel.clone()),
-            last.map(|time| time.strftime("%Y-%m-%d").to_string()),
-            Some((row.pending + row.kept_back.len()).to_string()),
+            Some(last.map_or("never".to_owned(), |time| {
+                time.strftime("%Y-%m-%d").to_string()
+            })),
+            Some(match row.kept_back.len() {
+                0 => row.pending.to_string(),
+                more => format!("{}, and {more} kept back", row.pending),
+            }),
             Some(row.held.len().to_string()),
-            (!row.inactive.is_empty()).then(|| row.inactive.join("; ")),
+            Some(match &row.inactive[..] {
+                [] => "none".to_owned(),
+                reasons => reasons.join("; "),
+            }),
         ]);
     }
     table

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use phase::event::SETTINGS_REVERTED;
-use phase::plan::{KNOWN_AFTER_APPLY, PACKAGES, Prediction};
+use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
 use phase::{Effect, Envelope, Event, LossKind, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
@@ -43,6 +43,8 @@ pub struct History {
     pub first_failures: BTreeMap<String, (u64, String)>,
     /// The steps that were started, ordered by start time.
     pub work: Vec<Work>,
+    /// The packages that each host was seen to have installed, even if its step has failed.
+    pub(super) completed_packages: BTreeMap<String, BTreeSet<String>>,
     /// The file name of the backup that the run restores.
     pub(super) restored_backup: Option<String>,
     /// The latest plan, without the phase-specific change data.
@@ -462,10 +464,7 @@ impl History {
     /// Shares the list with an earlier step that has the same, as most hosts of a large cluster do.
     fn packages_of(&self, step: &PlannedStep) -> Arc<[Prediction]> {
         let all = step.predicts.iter();
-        let packages: Vec<_> = all
-            .filter(|it| it.fact.starts_with(PACKAGES))
-            .cloned()
-            .collect();
+        let packages: Vec<_> = all.filter(|it| step.is_update(it)).cloned().collect();
         let mut earlier = self.work.iter().rev().map(|work| &work.packages);
         let same = earlier.find(|list| ***list == *packages);
         same.map_or_else(|| packages.into(), Arc::clone)
@@ -594,6 +593,13 @@ impl History {
             "mke" => Component::Mke,
             "msr" => Component::Msr,
             SETTINGS_REVERTED => return self.revert_settings(host),
+            "patched" => {
+                let names = value["installed"].as_array().into_iter().flatten();
+                let names = names.filter_map(Value::as_str).map(str::to_owned);
+                self.completed_packages
+                    .insert(host.to_owned(), names.collect());
+                return;
+            }
             "manager" => return self.record_health(host, value, at_ms),
             _ => return,
         };

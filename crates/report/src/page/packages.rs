@@ -14,8 +14,9 @@ use super::markup::Markup;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Install {
     host: String,
-    /// Unless it is `done`, the host may have either version of each package.
+    /// Unless it is `done`, the host may have either version of the packages that are not `completed`.
     result: &'static str,
+    completed: BTreeSet<String>,
     packages: Arc<[Prediction]>,
 }
 
@@ -39,18 +40,29 @@ impl Install {
                 Some(false) => "failed",
                 None => "not finished",
             },
+            completed: match history.completed_packages.get(&work.step.host) {
+                Some(names) if work.ok != Some(true) => names.clone(),
+                _ => BTreeSet::new(),
+            },
             packages: Arc::clone(&work.packages),
         });
         installs.collect()
     }
 
     pub fn packages(&self) -> impl Iterator<Item = Package<'_>> {
-        self.packages.iter().map(|change| Package {
-            host: &self.host,
-            name: change.fact.strip_prefix(PACKAGES).unwrap_or(&change.fact),
-            from: &change.from,
-            to: &change.to,
-            result: self.result,
+        self.packages.iter().map(|change| {
+            let name = change.fact.strip_prefix(PACKAGES).unwrap_or(&change.fact);
+            Package {
+                host: &self.host,
+                name,
+                from: &change.from,
+                to: &change.to,
+                result: if self.completed.contains(name) {
+                    "done"
+                } else {
+                    self.result
+                },
+            }
         })
     }
 }
@@ -65,7 +77,11 @@ pub(super) fn write(page: &mut Markup, history: &History) {
     let mut places = BTreeMap::new();
     let mut groups: Vec<(&Install, BTreeSet<&str>)> = Vec::new();
     for install in &installs {
-        let key = (install.packages.as_ptr(), install.result);
+        let key = (
+            install.packages.as_ptr(),
+            install.result,
+            &install.completed,
+        );
         let place = *places.entry(key).or_insert(groups.len());
         if place == groups.len() {
             groups.push((install, BTreeSet::new()));
@@ -76,11 +92,11 @@ pub(super) fn write(page: &mut Markup, history: &History) {
     for (install, hosts) in groups {
         let mut hosts: Vec<&str> = hosts.into_iter().collect();
         hosts.sort_by(|one, other| phase::natural_order(one, other));
-        page.element("p", &format!("{}: {}", hosts.join(", "), install.result));
-        page.table(&["Package", "Before", "After"]);
+        page.element("p", &hosts.join(", "));
+        page.table(&["Package", "Before", "After", "Result"]);
         for package in install.packages() {
             let [from, to] = [package.from, package.to].map(|it| it.as_str().unwrap_or("none"));
-            page.row(&[package.name, from, to]);
+            page.row(&[package.name, from, to, package.result]);
         }
         page.tags("</tbody></table>\n");
     }

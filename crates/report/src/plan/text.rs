@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use phase::fold::some;
-use phase::plan::{Edit, PACKAGES, Prediction};
+use phase::plan::{Edit, Prediction};
 use phase::step::{CLUSTER, REQUESTED};
 use phase::{Disruption, Effect, PlanReport, PlannedStep, StepKind, Warning};
 use serde_json::Value;
@@ -175,10 +175,8 @@ impl Page<'_> {
     fn predictions(&mut self, indent: usize, step: &PlannedStep) {
         let line =
             |one: &Prediction| format!("{}: {} → {}", one.fact, fact(&one.from), fact(&one.to));
-        let (packages, others): (Vec<_>, Vec<_>) = step
-            .predicts
-            .iter()
-            .partition(|one| one.fact.starts_with(PACKAGES));
+        let (packages, others): (Vec<_>, Vec<_>) =
+            step.predicts.iter().partition(|one| step.is_update(one));
         let mut lines: Vec<String> = packages.into_iter().map(line).collect();
         // Most hosts get the same updates, and there may be hundreds.
         if lines.len() > 1 {

@@ -85,6 +85,7 @@ async fn after_a_failed_early_install_the_host_stays_in_service_with_its_mark() 
     assert_has(&ran.log(), "Unpacking libc6");
     site.on("m1", &format!("{NODE} | grep -x active")).await;
     assert_has(&site.expect("status", 1).await.stdout, "[failed-command]");
+    assert_has(&site.expect("apply", 1).await.stderr, "[failed-command]");
 }
 
 #[tokio::test(start_paused = true)]
@@ -99,13 +100,41 @@ async fn the_record_of_a_run_has_the_versions_of_each_host() {
     let report = site.expect_after(runs, &line, 0).await.stdout;
 
     let old = "2.36-9+deb12u14";
-    assert_has(&report, "<p>w1, w2: done</p>");
+    assert_has(&report, "<p>w1, w2</p>");
     assert_has(
         &report,
         &format!("<td>libc6</td><td>{old}</td><td>{old}+u1</td>"),
     );
     let row = |host| json!({"host": host, "name": "libc6", "from": old, "to": format!("{old}+u1"), "result": "done"});
     assert_eq!(listed[0]["packages"], json!([row("w1"), row("w2")]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_run_and_its_repair_record_what_each_has_completed() {
+    let site = swarm().await;
+    site.fleet.offer_update("netbase", "");
+    site.fleet.offer_update("tzdata", "test -e /root/repaired");
+    let failed = site.expect("patch --yes --only w1", 1).await;
+    site.on("w1", "touch /root/repaired").await;
+    let repaired = site.expect_after(failed, "patch --yes --only w1", 0).await;
+
+    let runs = site.expect_after(repaired, "runs --output json", 0).await;
+
+    let runs: Vec<Value> = serde_json::from_str(&runs.stdout).unwrap();
+    let packages = runs
+        .iter()
+        .flat_map(|run| run["packages"].as_array().unwrap());
+    let results: Vec<_> = packages
+        .map(|it| json!([it["name"], it["result"]]))
+        .collect();
+    assert_eq!(
+        json!(results),
+        json!([
+            ["tzdata", "done"],
+            ["netbase", "done"],
+            ["tzdata", "failed"]
+        ])
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,7 +146,7 @@ async fn a_reboot_that_the_plan_could_not_foresee_fails_the_run_until_the_next()
 
     let ran = site.expect("patch --yes", 1).await;
 
-    assert_has(&ran.stderr, "not all updates are in effect");
+    assert_has(&ran.stderr, "not all hosts are patched");
     assert_eq!(updated(&site).len(), 3);
     site.expect("patch --yes", 0).await;
     assert_eq!(rebooted(&site, &before).len(), 3);
@@ -203,7 +232,11 @@ async fn another_updater_that_reboots_is_a_warning() {
     let unattended = r#"cd /usr/local/bin && echo "echo \"on='1'\"; echo \"reboots='true'\"" >apt-config &&
         touch /usr/bin/unattended-upgrade && chmod +x apt-config /usr/bin/unattended-upgrade &&
         echo 'Unattended-Upgrade::Automatic-Reboot "true";' >/etc/apt/apt.conf.d/52site"#;
-    site.on("w1", unattended).await;
+    let timer = "/etc/systemd/system/apt-daily-upgrade.timer";
+    site.on("w1", &format!("{unattended} && rm -f {timer}"))
+        .await;
+    site.on("m1", &format!("{unattended} && ln -sf /dev/null {timer}"))
+        .await;
     site.on("w2", "shutdown -r +600").await;
 
     let status = site.expect("status --all", 0).await.stdout;
@@ -211,6 +244,7 @@ async fn another_updater_that_reboots_is_a_warning() {
 
     for text in [status, patch] {
         assert_has(&text, "w1: unattended-upgrades is set to reboot the host");
+        assert!(!text.contains("m1, w1"), "{text}");
         assert_has(&text, "w2: a shutdown of the host is scheduled");
     }
 }

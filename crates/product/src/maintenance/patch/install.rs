@@ -29,8 +29,12 @@ pub(super) async fn install(
     work: &Work,
 ) -> Result<(), Failure> {
     let updates = look::updates(&cx.run, facts)?;
-    if work.installs() && begin(&cx.run, id, &updates, work).await? {
-        follow(cx, id, &updates).await?;
+    if work.installs()
+        && begin(&cx.run, id, &updates, work).await?
+        && let Err(failure) = follow(cx, id, &updates).await
+    {
+        note_partial(cx, id, &updates, work).await;
+        return Err(failure);
     }
     let state = ask(&cx.run, id, updates.state(), State::parse).await?;
     let mut missing = state.missing(&work.transaction, &work.before);
@@ -53,6 +57,21 @@ pub(super) async fn install(
         }
     });
     Ok(())
+}
+
+/// Notes the updates that a failed install has completed. No later run lists them.
+async fn note_partial(cx: &Context<ClusterDomain>, id: HostId, updates: &Updates, work: &Work) {
+    // The failure of the install is the one to report.
+    let Ok(state) = ask(&cx.run, id, updates.state(), State::parse).await else {
+        return;
+    };
+    let complete = work.transaction.updates.iter().filter(|(name, update)| {
+        let versions = state.installed.get(*name);
+        versions.is_some_and(|all| all.contains(&update.to))
+            && !state.unfinished.contains_key(*name)
+    });
+    let names = complete.map(|(name, _)| name.clone()).collect();
+    results::note(cx, id, |result| result.installed = names);
 }
 
 /// Starts the install, and returns false if another program has left nothing to do.

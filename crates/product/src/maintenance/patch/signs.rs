@@ -35,7 +35,8 @@ pub(crate) fn other_updaters(id: HostId, signs: &Signs) -> Vec<Finding> {
     let check = CheckId::OtherUpdater;
     let automatic = signs.rebooting_updaters().map(|name| {
         let message = format!("{name} is set to reboot the host, without a drain");
-        let hint = "turn its automatic reboots off; `patch` reboots the hosts that need it";
+        let hint = "turn off `Unattended-Upgrade::Automatic-Reboot` in /etc/apt, or `reboot` in \
+                    /etc/dnf/automatic.conf; `patch` reboots the hosts that need it";
         check.warning(id, message, hint)
     });
     let scheduled = signs.has_scheduled_shutdown().then(|| {

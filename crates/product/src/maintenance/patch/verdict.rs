@@ -94,7 +94,8 @@ fn kept_back(id: HostId, work: &Work) -> Option<Finding> {
         id,
         format!("the package manager keeps back the updates of {}", some(&names)),
         "a package that such an update needs is missing from the repositories, or conflicts with an \
-         installed one. Install the update by hand, or put the package on hold",
+         installed one. An install by hand shows which. Correct that, or put the \
+         package on hold",
     ))
 }
 
@@ -166,7 +167,7 @@ fn combined(mut failures: Vec<Failure>) -> Option<Failure> {
         causes.push(format!("and {} more", failures.len() - LISTED));
     }
     Some(Failure {
-        message: "not all updates are in effect".to_owned(),
+        message: "not all hosts are patched".to_owned(),
         causes,
         host: None,
         address: None,

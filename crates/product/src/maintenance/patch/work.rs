@@ -118,7 +118,15 @@ impl Work {
             from,
             to,
         };
-        updates.chain(removals).map(prediction).collect()
+        // The version stays, but only this run completes it.
+        let unfinished = self.before.unfinished.iter();
+        let repairs = unfinished.filter(|(name, _)| !self.transaction.updates.contains_key(*name));
+        let repairs = repairs.map(|(name, version)| (name, json!(version), json!(version)));
+        updates
+            .chain(repairs)
+            .chain(removals)
+            .map(prediction)
+            .collect()
     }
 }
 
