@@ -26,18 +26,32 @@ const GRACE_PERIOD: Duration = Duration::from_secs(180);
 pub struct Polling {
     /// The initial interval.
     pub first: Duration,
-    /// The maximum interval. The interval grows by a factor of 1.5 after each poll.
+    /// The factor by which the interval grows after each poll.
+    pub growth: f32,
+    /// The maximum interval.
     pub longest: Duration,
     /// Timeout, measured from the start of the wait.
     pub deadline: Duration,
 }
 
 impl Polling {
-    /// Polls at intervals that grow from 0.25 s to 3 s, until `deadline` has passed.
-    pub fn until(deadline: Duration) -> Self {
+    /// Polls at intervals that grow from 0.2 s to 3 s, until `deadline` has passed. They grow so
+    /// slowly that a wait lasts at most an eighth longer than its condition needs.
+    pub const fn until(deadline: Duration) -> Self {
         Self {
-            first: Duration::from_millis(250),
+            first: Duration::from_millis(200),
+            growth: 1.125,
             longest: Duration::from_secs(3),
+            deadline,
+        }
+    }
+
+    /// Polls at a fixed interval, until `deadline` has passed.
+    pub const fn every(interval: Duration, deadline: Duration) -> Self {
+        Self {
+            first: interval,
+            growth: 1.0,
+            longest: interval,
             deadline,
         }
     }
@@ -50,8 +64,13 @@ pub enum Polled<T> {
     Done(T),
     /// The condition is not met yet. Contains the current status as a phrase.
     NotYet(String),
-    /// The condition is met, but must last a while longer. Contains the whole progress message.
-    Confirming(String),
+    /// The condition is met, but must last a while longer.
+    Confirming {
+        /// The whole progress message.
+        message: String,
+        /// When it will have lasted long enough. The wait polls at that time.
+        until: Instant,
+    },
     /// The poll has failed. The [`Persistence`] of the failure decides whether the wait continues.
     Failed(Box<Failure>),
 }
@@ -68,7 +87,7 @@ impl Polled<()> {
     pub fn all(polls: impl IntoIterator<Item = Self>) -> Self {
         let rank = |polled: &Self| match polled {
             Self::Done(()) => None,
-            Self::NotYet(_) | Self::Confirming(_) => Some(Persistence::Temporary),
+            Self::NotYet(_) | Self::Confirming { .. } => Some(Persistence::Temporary),
             Self::Failed(failure) => Some(failure.persistence),
         };
         let worst = polls.into_iter().min_by_key(|polled| Reverse(rank(polled)));
@@ -98,9 +117,17 @@ where
     let mut last = Failure::new("no answer yet");
     let mut persistent_since = None;
     while let Ok(polled) = tokio::time::timeout_at(end, look()).await {
+        let now = Instant::now();
+        let mut next = now + pause;
         last = match polled? {
             Polled::Done(value) => return Ok(value),
-            Polled::NotYet(status) | Polled::Confirming(status) => Failure::new(status),
+            Polled::NotYet(status) => Failure::new(status),
+            Polled::Confirming { message, until } => {
+                if until > now {
+                    next = next.min(until);
+                }
+                Failure::new(message)
+            }
             Polled::Failed(failure) => *failure,
         };
         match last.persistence {
@@ -109,11 +136,11 @@ where
                 if persistent_since.get_or_insert_with(Instant::now).elapsed() < GRACE_PERIOD => {}
             Persistence::Persistent | Persistence::Permanent => return Err(given_up(what, last)),
         }
-        if Instant::now() + pause >= end {
+        if next >= end {
             break;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause + pause / 2).min(polling.longest);
+        tokio::time::sleep_until(next).await;
+        pause = pause.mul_f32(polling.growth).min(polling.longest);
     }
     Err(timeout_failure(what, polling.deadline, last))
 }
@@ -146,7 +173,7 @@ impl<D: Domain> Context<D> {
                 let seen = seen.await;
                 match &seen {
                     Ok(Polled::NotYet(status)) => report(&waiting(status)),
-                    Ok(Polled::Confirming(message)) => report(message),
+                    Ok(Polled::Confirming { message, .. }) => report(message),
                     Ok(Polled::Failed(failure)) => report(&waiting(&failure.to_string())),
                     Ok(Polled::Done(_)) | Err(_) => {}
                 }
@@ -199,6 +226,43 @@ mod tests {
         assert_eq!(wait(30, |_| failed(Persistent)).await, (3, own()));
         assert_eq!(wait(1, |_| failed(Persistent)).await, (1, own()));
         assert_eq!(wait(30, |_| failed(Permanent)).await, (0, own()));
+    }
+
+    /// Returns how long a wait lasts if its condition holds from `needed` on.
+    async fn duration_of(needed: Duration, pending: impl Fn(Instant) -> Polled<()>) -> Duration {
+        let started = Instant::now();
+        let look = || async {
+            Ok(match started.elapsed() < needed {
+                true => pending(started + needed),
+                false => Polled::Done(()),
+            })
+        };
+        let polling = Polling::until(Duration::from_mins(10));
+        wait_until("it", polling, look).await.unwrap();
+        started.elapsed()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_ends_soon_after_its_condition_holds() {
+        for needed in (1..40).map(Duration::from_secs) {
+            let lasted = duration_of(needed, |_| Polled::NotYet(String::new())).await;
+
+            assert!(
+                lasted < needed + needed / 7 + Duration::from_millis(210),
+                "{lasted:?}"
+            );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_confirmation_ends_at_its_known_time() {
+        let confirming = |until| Polled::Confirming {
+            message: String::new(),
+            until,
+        };
+        for needed in (1..40).map(Duration::from_secs) {
+            assert_eq!(duration_of(needed, confirming).await, needed);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -207,10 +207,15 @@ impl StepsLeft {
     }
 }
 
-/// Completes the turns that earlier runs have left unfinished, after all steps have succeeded.
+/// Looks at the workloads once more, and completes the turns that earlier runs have left
+/// unfinished, after all steps have succeeded.
 pub(crate) async fn finish(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
     Box::pin(baseline::finish(cx, hosts)).await?;
+    let settled = Box::pin(conclusion::settle(cx)).await;
     Box::pin(conclusion::finish_all(cx, hosts)).await?;
+    if let Some((host, leader)) = settled.zip(hosts.cluster.leader) {
+        Box::pin(bystanders::check_after(cx, host, leader, Instant::now())).await?;
+    }
     Box::pin(stops::resume(cx, hosts, |_| true)).await?;
     Box::pin(pins::finish(cx, hosts)).await
 }

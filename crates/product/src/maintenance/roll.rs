@@ -38,7 +38,7 @@ use crate::msr;
 use crate::run::failure::{StdoutTail, explain_briefly, last_lines};
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::{health, nodes};
-use crate::workloads::wait::{conclusion, start_containers};
+use crate::workloads::wait::{conclusion, downtime, start_containers};
 
 /// The turns of the hosts that go first, or those of the others.
 pub struct Roll {
@@ -406,6 +406,7 @@ pub(super) async fn wait_until_ready(
     disturbance: Disturbance,
     hosts: &mut Hosts,
 ) -> Result<(), Failure> {
+    downtime::note_end_of_change(&cx.run, id);
     let facts = &hosts[id].facts;
     if facts.engine.state == EngineState::Absent {
         return Ok(());
@@ -424,7 +425,8 @@ pub(super) async fn wait_until_ready(
     if swarm.is_manager {
         return match disturbance {
             Disturbance::Command => health::gate_with_delay(cx, id, hosts).await,
-            Disturbance::None | Disturbance::Reboot => health::gate(cx, id, hosts).await,
+            Disturbance::Reboot => health::gate(cx, id, hosts).await,
+            Disturbance::None => health::gate_once(cx, id, hosts).await,
         };
     }
     let node = swarm.node_id.as_ref().and_then(Known::get);

@@ -26,11 +26,7 @@ use crate::swarm::node_changes::chosen_availability;
 use crate::tool::names::MKE_KUBELET;
 
 /// A node needs up to 90 s to register and to be configured, plus the time to pull its images.
-const POLLING: Polling = Polling {
-    first: Duration::from_secs(1),
-    longest: Duration::from_secs(5),
-    deadline: Duration::from_secs(600),
-};
+const POLLING: Polling = Polling::until(Duration::from_secs(600));
 
 /// How long requests may fail before the containers on the host decide.
 const OUTAGE_LIMIT: Duration = Duration::from_secs(30);

@@ -1,8 +1,7 @@
 //! Health gates: wait until every manager passes several consecutive probes.
 //!
-//! Restarting one manager triggers a leader election that also affects the others: during one
-//! health-gated rolling restart, two managers were down at the same time for 10 s. A gate therefore
-//! probes all managers repeatedly.
+//! Restarting one manager triggers a leader election that also affects the others, so two
+//! managers can be down at the same time. A gate therefore probes all managers repeatedly.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,7 +22,7 @@ use crate::tool::names::MKE_PROXY;
 /// Number of consecutive rounds in which all managers must be healthy.
 const HEALTHY_ROUNDS: u32 = 3;
 
-/// Number of healthy rounds required if the disruption may start late (about 13 s in total).
+/// Number of healthy rounds required if the disruption may start late (15 s in total).
 const DELAYED_ROUNDS: u32 = 12;
 
 /// Prints `well` if healthy, or else the problem. `$1` is the controller port (empty without MKE).
@@ -49,6 +48,15 @@ pub async fn gate(
     hosts: &Hosts,
 ) -> Result<(), Failure> {
     pass(cx, disturbed, hosts, mke_port(cx, hosts), HEALTHY_ROUNDS).await
+}
+
+/// Like [`gate`], after a change that has restarted nothing, so that no election can follow.
+pub async fn gate_once(
+    cx: &Context<ClusterDomain>,
+    changed: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    pass(cx, changed, hosts, mke_port(cx, hosts), 1).await
 }
 
 /// Waits until the swarm responds on every manager after a join. Nothing was restarted, so one
@@ -90,11 +98,7 @@ pub(crate) async fn observed<T>(
     let port = cx.run.controller_port();
     let managers: Vec<_> = managers.iter().map(|id| (*id, port)).collect();
     let reports = HealthReports::default();
-    let polling = Polling {
-        first: WATCH_INTERVAL,
-        longest: WATCH_INTERVAL,
-        deadline: WATCH_TIMEOUT,
-    };
+    let polling = Polling::every(WATCH_INTERVAL, WATCH_TIMEOUT);
     let watch = phase::wait_until("the end of the work", polling, || async {
         // These probes are informational: only the operation decides the result.
         let _ = round(cx, &managers, &reports).await;
@@ -158,8 +162,10 @@ async fn pass(
     }
     cx.progress(disturbed, "waiting until all managers are healthy");
     let (good, wanted) = (AtomicU32::new(0), AtomicU32::new(healthy_rounds));
+    // The rounds are counted, so the intervals decide how long the managers must stay healthy.
     let polling = Polling {
         first: Duration::from_millis(250),
+        growth: 1.5,
         longest: Duration::from_secs(2),
         deadline: GATE_TIMEOUT,
     };

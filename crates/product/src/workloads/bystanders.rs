@@ -81,21 +81,31 @@ pub(crate) async fn check(
     subject: &Subject,
     since: Instant,
 ) -> Result<(), Failure> {
-    let is_needed = with_bystanders(&cx.run, |it| it.complete.iter().any(|all| !all.is_empty()));
-    if !is_needed || !cx.run.protects_workloads() {
-        return Ok(());
-    }
     let Some(manager) = subject.manager(&cx.run) else {
         return Ok(());
     };
     with_bystanders(&cx.run, |it| it.checking.insert(subject.node.clone()));
-    let waited = wait(cx, subject.host, manager, since).await;
+    let checked = check_after(cx, subject.host, manager, since).await;
     with_bystanders(&cx.run, |it| it.checking.remove(&subject.node));
-    let dead = match waited {
+    checked
+}
+
+/// Like [`check`], for a host whose turn is over.
+pub(crate) async fn check_after(
+    cx: &Context<ClusterDomain>,
+    host: HostId,
+    manager: HostId,
+    since: Instant,
+) -> Result<(), Failure> {
+    let is_needed = with_bystanders(&cx.run, |it| it.complete.iter().any(|all| !all.is_empty()));
+    if !is_needed || !cx.run.protects_workloads() {
+        return Ok(());
+    }
+    let dead = match wait(cx, host, manager, since).await {
         Ok(dead) if dead.is_empty() => return Ok(()),
         Ok(dead) => dead,
         Err(failure) if is_overridden(&cx.run) => {
-            warn_unknown(cx, Some(subject.host), "services", &failure);
+            warn_unknown(cx, Some(host), "services", &failure);
             return Ok(());
         }
         Err(failure) => return Err(CheckId::WorkloadDown.failure(failure.stopping_run())),
@@ -113,17 +123,12 @@ pub(crate) async fn check(
     );
     if is_overridden(&cx.run) {
         let check = CheckId::WorkloadDown.as_str();
-        cx.warn_of(
-            check,
-            Some(subject.host),
-            format!("{message}; continuing"),
-            None,
-        );
+        cx.warn_of(check, Some(host), format!("{message}; continuing"), None);
         forget(&cx.run, &dead);
         return Ok(());
     }
     let failure = Failure::new(message).hint(hint).stopping_run();
-    cx.enforce(subject.host, CheckId::WorkloadDown.failure(failure))
+    cx.enforce(host, CheckId::WorkloadDown.failure(failure))
 }
 
 /// Returns the services that are still dead when the time is up.

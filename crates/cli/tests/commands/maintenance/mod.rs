@@ -13,4 +13,5 @@ mod patch;
 mod patch_results;
 pub(crate) mod resume;
 pub(crate) mod roll;
+mod settling;
 mod smoke_tests;

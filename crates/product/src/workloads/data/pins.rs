@@ -29,13 +29,8 @@ use crate::workloads::wait::downtime::Subject;
 use crate::workloads::wait::poller::services_since;
 use crate::workloads::wait::state::State;
 
-/// How often a turn checks that its pins are still there.
-const WATCH: Polling = Polling {
-    first: Duration::from_secs(2),
-    longest: Duration::from_secs(2),
-    // The step that is being watched has its own timeout.
-    deadline: Duration::from_hours(24),
-};
+/// How often a turn checks that its pins are still there. The watched step has its own timeout.
+const WATCH: Polling = Polling::every(Duration::from_secs(2), Duration::from_hours(24));
 
 /// The services that are pinned to a node, by their ids. Each has the ids of its tasks that had run
 /// on other nodes before.

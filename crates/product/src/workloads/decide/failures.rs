@@ -40,6 +40,7 @@ impl Ledger {
                 .entry(scope)
                 .or_default()
                 .update(now, &away, time);
+            self.survivors.credit(now, time);
             // Only the swarm ends a replica whose health check fails.
             if now.kind.is_local() && !baseline.may_finish {
                 self.reopen_where_unready(now);

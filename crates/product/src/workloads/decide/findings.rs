@@ -41,7 +41,12 @@ pub(crate) trait Evidence {
 impl Finding {
     /// A slot also has no task for a moment after each failure.
     pub(crate) fn is_hopeless(&self, time: Instant) -> bool {
-        self.verdict.is_final() && time >= self.since + SETTLE_TIME
+        self.verdict.is_final() && time >= self.settles_at()
+    }
+
+    /// Returns when its verdict will have lasted for the settle time.
+    pub(crate) fn settles_at(&self) -> Instant {
+        self.since + SETTLE_TIME
     }
 
     /// `overtime` is the time since the timeout, if that has expired.

@@ -10,7 +10,7 @@ use super::ledger::{Ledger, NodeEntry};
 use super::record::Entry;
 use super::shortfall::{Remedy, Shortfall};
 use super::sightings::PROVEN;
-use super::verdict::{Case, SETTLE_TIME, Verdict};
+use super::verdict::{Case, Verdict};
 use crate::run::skips::SKIPPED_TIMEOUT;
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::model::Presence;
@@ -38,8 +38,7 @@ impl Ledger {
                 continue;
             };
             // A workload also seems removed while its orchestrator is about to create a replica.
-            let has_settled =
-                finding.verdict == Verdict::Back || time >= finding.since + SETTLE_TIME;
+            let has_settled = finding.verdict == Verdict::Back || time >= finding.settles_at();
             if finding.verdict.is_closed() && has_settled {
                 self.close(id, finding.verdict, evidence, time);
             } else if let Some(node_entry) = self.nodes.get_mut(node) {

@@ -21,6 +21,7 @@
 //! | `names`, `shortfall` | the text and the remedy for a verdict |
 //! | `findings` | a verdict with its text and its age |
 //! | `sightings` | follows replicas from one observation to the next |
+//! | `survivors` | the tasks that have kept running through a change |
 //! | `node_status` | the statuses above |
 //! | `ledger` | the records of all nodes |
 //! | `dependency_outages` | whether another outage may explain a failure |
@@ -48,6 +49,7 @@ pub(crate) mod record;
 mod recording;
 pub(crate) mod shortfall;
 pub(crate) mod sightings;
+mod survivors;
 pub(crate) mod verdict;
 
 #[cfg(test)]

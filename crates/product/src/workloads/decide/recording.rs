@@ -204,6 +204,21 @@ impl Ledger {
         }
     }
 
+    /// Notes that all tasks of a node have kept running through its change.
+    pub(crate) fn note_survivors(
+        &mut self,
+        node: &NodeId,
+        tasks: &BTreeSet<String>,
+        change_ended: Instant,
+    ) {
+        self.survivors.add(node, tasks, change_ended);
+    }
+
+    /// Returns the node whose tasks have survived a change last, and when they will have settled.
+    pub(crate) fn latest_survivors(&self) -> Option<(NodeId, Instant)> {
+        self.survivors.latest()
+    }
+
     /// Records the containers that have appeared on a node since its admission.
     pub(crate) fn record_new(&mut self, node: &NodeId, mut containers: Workloads, time: Instant) {
         let Some(down) = self.statuses.downtime(node).cloned() else {
@@ -218,6 +233,7 @@ impl Ledger {
 
     /// Notes that a step begins to change the host of an admitted node.
     pub(crate) fn begin_change(&mut self, node: &NodeId) {
+        self.survivors.forget(node);
         if let Some((down, node_entry)) = self.statuses.downtime(node).zip(self.nodes.get_mut(node))
         {
             node_entry.record.begin_change(down.change.clone());

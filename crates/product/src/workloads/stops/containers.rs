@@ -105,13 +105,13 @@ impl Starts {
             Err(failure) => return Polled::failed(failure),
         };
         own.retain(|it| self.due.contains(it.short_id()) && !cx.run.ignores_workload(&it.name));
-        let (mut stopped, mut is_settling) = (Vec::new(), false);
+        let (mut stopped, mut last_start) = (Vec::new(), None);
         let mut problem = None;
         for container in own {
             let uptime = self.started.get(&container.id).map(Instant::elapsed);
             match uptime {
                 _ if !container.is_stopped() => {
-                    is_settling |= uptime.is_some_and(|time| time < SETTLE_TIME);
+                    last_start = last_start.max(self.started.get(&container.id).copied());
                 }
                 None => stopped.push(container),
                 Some(_) if container.has_completed() => {}
@@ -131,7 +131,7 @@ impl Starts {
             match result {
                 Ok(()) => {
                     self.started.insert(container.id, Instant::now());
-                    is_settling = true;
+                    last_start = Some(Instant::now());
                 }
                 Err(failure) => {
                     let reason = start_containers::refusal(&failure);
@@ -144,10 +144,11 @@ impl Starts {
             let status = reason.clone();
             self.problem = problem;
             Polled::NotYet(status)
-        } else if is_settling {
-            Polled::Confirming(
-                "the containers are running; confirming that they stay up".to_owned(),
-            )
+        } else if let Some(start) = last_start.filter(|start| start.elapsed() < SETTLE_TIME) {
+            Polled::Confirming {
+                message: "the containers are running; confirming that they stay up".to_owned(),
+                until: start + SETTLE_TIME,
+            }
         } else {
             Polled::Done(())
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use phase::{Context, Failure, HostId, StopReason};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::poller::{Poller, Wanted};
 use super::state::{READ_TIMEOUT, State, warn_unknown};
@@ -30,6 +30,17 @@ pub(crate) async fn finish_host(
     let ids = state.ledger().select(|one, _, _| *one == node);
     recovery::resume(cx, host, hosts, ids, None).await?;
     recovery::allow_hooks(&state, &node)
+}
+
+/// Waits until the tasks that have survived the last change have run for the settle time, which their
+/// turn may not have waited for. Returns the host of that change, if there was time left.
+pub(crate) async fn settle(cx: &Context<ClusterDomain>) -> Option<HostId> {
+    let state = cx.run.cache::<State>();
+    let (node, end) = state.ledger().latest_survivors()?;
+    let host = state.host_of(&node).filter(|_| Instant::now() < end)?;
+    cx.progress(host, "confirming that the workloads stay up");
+    sleep_until(end).await;
+    Some(host)
 }
 
 /// Waits for the records of all selected nodes that are still open, or that a relapse reopens.

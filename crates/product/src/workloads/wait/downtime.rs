@@ -120,6 +120,13 @@ pub(crate) async fn admit(
     Ok(Box::new(downtime))
 }
 
+/// Notes that the command or install on a host has ended. The settle time of the tasks that keep
+/// running begins now, although the step still has to wait for the managers.
+pub(crate) fn note_end_of_change(run: &Run, host: HostId) {
+    let state = run.cache::<State>();
+    state.session().changes_ended.insert(host, Instant::now());
+}
+
 /// Returns whether the change of a host may repair what the other hosts would wait for.
 pub(crate) fn goes_first(hosts: &Hosts, host: HostId) -> bool {
     let state = hosts.run.cache::<State>();
@@ -441,6 +448,8 @@ impl Downtime {
 
     async fn wait(&self, cx: &Context<ClusterDomain>) -> Result<Ending, Failure> {
         let AdmissionRequest { state, id, .. } = &self.request;
+        let noted = state.session().changes_ended.remove(&self.request.host);
+        let change_ended = noted.unwrap_or_else(Instant::now);
         // The run has warned of the sources that it cannot read.
         let own = state
             .ledger()
@@ -461,11 +470,17 @@ impl Downtime {
             subject: "workloads".to_owned(),
             holds_node_back: true,
         };
-        wait.run(&|view| self.awaited(&own, view)).await
+        wait.run(&|view| self.awaited(&own, view, change_ended))
+            .await
     }
 
     /// Returns the entries that the node waits for, or `None` to read again.
-    fn awaited(&self, own: &[EntryId], view: &mut View<'_>) -> Option<Vec<EntryId>> {
+    fn awaited(
+        &self,
+        own: &[EntryId],
+        view: &mut View<'_>,
+        change_ended: Instant,
+    ) -> Option<Vec<EntryId>> {
         let AdmissionRequest { state, id, .. } = &self.request;
         if let Some(failure) = self.staleness(view) {
             let all = [Source::Swarm, Source::Kubernetes, Source::Engine];
@@ -475,10 +490,19 @@ impl Downtime {
                 .failures
                 .extend(all.map(|source| (source, failure.clone())));
         } else if state.ledger().bring_back(id) {
+            if self.has_kept_its_tasks(view) {
+                state.ledger().note_survivors(id, &self.tasks, change_ended);
+            }
             // Only the next observation counts the failures on the node.
             return None;
         }
         Some(state.ledger().prepare_wait(id, own, view))
+    }
+
+    fn has_kept_its_tasks(&self, view: &View<'_>) -> bool {
+        let local = view.nodes.get(&self.request.id);
+        self.request.interruption == Interruption::Command
+            && local.is_some_and(|one| self.tasks.is_subset(&running(&one.containers)))
     }
 
     /// Returns why an observation cannot be trusted. An orchestrator lists a replica that has ended as

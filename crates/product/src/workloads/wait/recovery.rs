@@ -113,7 +113,7 @@ pub(super) fn allow_hooks(state: &State, node: &NodeId) -> Result<(), Failure> {
     )
 }
 
-/// Returns the entries to judge with an observation, or `None` to read again.
+/// Returns the entries to judge with an observation, or `None`, once, to read again.
 type Select<'a> = &'a (dyn Fn(&mut View<'_>) -> Option<Vec<EntryId>> + Sync);
 
 impl Wait<'_> {
@@ -186,9 +186,11 @@ impl Wait<'_> {
         start: Instant,
     ) -> Result<Polled<Option<Findings>>, Failure> {
         let Poller { cx, state, .. } = self.poller;
-        let mut view = self.poller.poll().await;
-        let Some(mut ids) = select(&mut view) else {
-            return Ok(Polled::NotYet("the node is back".to_owned()));
+        let (view, mut ids) = loop {
+            let mut view = self.poller.poll().await;
+            if let Some(ids) = select(&mut view) {
+                break (view, ids);
+            }
         };
         let mut ledger = state.ledger();
         ids.retain(|id| !unread.contains(id) && !ledger.is_marked_down(&id.0, &id.1));
@@ -208,10 +210,14 @@ impl Wait<'_> {
         Ok(if open.is_empty() || !late.is_empty() {
             Polled::Done(Some(late))
         } else if may_settle && open.iter().all(|(_, one)| !one.is_bad) {
-            Polled::Confirming(format!(
-                "the {} are ready; confirming that they stay up",
-                self.subject
-            ))
+            let ends = open.iter().map(|(_, one)| one.settles_at());
+            Polled::Confirming {
+                message: format!(
+                    "the {} are ready; confirming that they stay up",
+                    self.subject
+                ),
+                until: ends.fold(start, Instant::max),
+            }
         } else if cx.stop.is_stopping() {
             Polled::Done(None)
         } else {

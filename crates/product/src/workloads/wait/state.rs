@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use config::Suggest;
 use phase::{Context, Failure, HostId};
+use tokio::time::Instant;
 
 use crate::check_id::CheckId;
 use crate::facts::LABEL_DOWNTIME;
@@ -45,6 +46,8 @@ pub(crate) struct Session {
     pub(crate) sources: BTreeMap<NodeId, Sources>,
     /// The nodes that this run has taken down.
     pub(crate) changed: BTreeSet<NodeId>,
+    /// When the command or install has ended on each host whose turn has yet to wait for its workloads.
+    pub(super) changes_ended: BTreeMap<HostId, Instant>,
     /// The labels from which the records were loaded.
     loaded: Option<Vec<(String, String)>>,
     /// Whether the cluster must stay as it is, because another run holds the lock.
