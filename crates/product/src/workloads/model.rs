@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kubernetes::owners::OwnerType;
 use crate::run::Run;
+use crate::tool::messages::NO_SUITABLE_NODE;
 use crate::workloads::ids::{KubeName, NodeId, WorkloadKey};
 use crate::workloads::service_spec::ServiceSpec;
 
@@ -226,6 +227,16 @@ impl Slot {
 }
 
 impl Workload {
+    /// Returns whether the swarm has said that no node can take a task.
+    pub(crate) fn finds_no_node(&self) -> bool {
+        let mut problem = self.problem.iter();
+        problem.any(|text| text.starts_with(NO_SUITABLE_NODE))
+    }
+
+    pub(crate) fn exits(&self) -> impl Iterator<Item = &Exit> {
+        self.slots.values().flat_map(|slot| &slot.exits)
+    }
+
     /// Returns a workload without replicas.
     pub(crate) fn new(name: String, kind: Kind, is_vendor: bool) -> Self {
         let mut new = Self {

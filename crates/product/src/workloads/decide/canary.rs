@@ -18,7 +18,6 @@ use super::moves::{DEPENDENCY_GRACE, GRACE, Progress};
 use super::node_status::NodeDown;
 use super::proof::{MIN_PROOF, Trust};
 use super::verdict::SETTLE_TIME;
-use crate::tool::messages::NO_SUITABLE_NODE;
 use crate::workloads::ids::{EntryId, NodeId, WorkloadKey};
 use crate::workloads::model::{Presence, Slot, Workload, Workloads};
 use crate::workloads::service_spec::ServiceSpec;
@@ -269,11 +268,7 @@ impl Canaries {
     }
 
     fn has_no_room(&mut self, now: &Workload, time: Instant) -> bool {
-        let is_refused = now
-            .problem
-            .as_ref()
-            .is_some_and(|text| text.starts_with(NO_SUITABLE_NODE));
-        if !is_refused || !self.targets(now).is_empty() {
+        if !now.finds_no_node() || !self.targets(now).is_empty() {
             self.unplaced.remove(&now.key());
             return false;
         }

@@ -207,8 +207,10 @@ impl Moves {
                     .is_some_and(|one| !now.is_service() || !was_ready(one))
         });
         let targets = Vec::from_iter(placed.filter(is_elsewhere));
-        // If no other node takes a replica, the announced outage applies.
+        // If no other node takes a replica, the announced outage applies. The successor of a replica
+        // that has crashed also lacks a node for a moment.
         let has_no_room = targets.is_empty()
+            && (now.finds_no_node() || !self.has_exited_elsewhere(before, now))
             && time >= self.start + SETTLE_TIME
             && ledger.failing(id).is_empty()
             && !ledger.fails_inconclusively(id);
@@ -230,6 +232,14 @@ impl Moves {
             ledger.watch_targets(&targets, services);
         }
         false
+    }
+
+    /// Returns whether a replica has ended on another node since `before`.
+    fn has_exited_elsewhere(&self, before: &Workload, now: &Workload) -> bool {
+        let exits = |workload| Workload::exits(workload).map(|exit| (&exit.attempt, &exit.node));
+        let earlier = BTreeSet::from_iter(exits(before));
+        let own = now.node_name(&self.down.node_ref);
+        exits(now).any(|exit| Some(exit.1.as_str()) != own && !earlier.contains(&exit))
     }
 }
 
