@@ -509,3 +509,9 @@ fn a_free_slot_is_not_used_while_an_evicted_pod_fails_on_a_changed_host() {
 fn a_replica_must_outlive_a_late_crash_on_any_node() {
     dependencies::run(31136).map(drop).unwrap();
 }
+
+#[test]
+#[ignore = "slow"]
+fn instant_failures_do_not_hide_a_late_crash() {
+    dependencies::run(51094).map(drop).unwrap();
+}

@@ -8,7 +8,7 @@ use super::ledger::{Ledger, NodeEntry, scope};
 use super::record::{DependencyOutage, Entry};
 use super::shortfall::Shortfall;
 use super::sightings::PROVEN;
-use super::verdict::SETTLE_TIME;
+use super::verdict::{RESTART_PROBATION, SETTLE_TIME};
 use crate::workloads::ids::{EntryId, KubeName, NodeId};
 use crate::workloads::model::{Exit, Kind, NodeRef, Source, Workload, Workloads};
 
@@ -228,8 +228,10 @@ impl Ledger {
             return;
         };
         let relapse = entry.relapse.get_or_insert_default();
-        // A successor is trusted once it has lived twice as long.
-        let probation = PROVEN.min(exit.lifetime.unwrap_or_default() * 2);
+        // A successor is trusted once it has lived twice as long. A replica that has failed at once, as
+        // without its database, may also hide a later crash.
+        let probation = exit.lifetime.unwrap_or_default() * 2;
+        let probation = probation.clamp(RESTART_PROBATION, PROVEN);
         relapse.seconds = relapse.seconds.max(probation.as_secs() as u16);
         relapse.count(&exit.attempt, outage.as_ref());
         if now.kind == Kind::Replicated && !relapse.is_inconclusive() {

@@ -13,8 +13,8 @@ use crate::workloads::model::{Kind, NodeRef, Presence, Slot, Workload};
 /// to create one. The swarm's own updates monitor a task for as long.
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// How long a container must run after its engine has had to restart it.
-const RESTART_PROBATION: Duration = Duration::from_secs(30);
+/// How long a replica must run at least after it has had to be restarted or replaced.
+pub(super) const RESTART_PROBATION: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
