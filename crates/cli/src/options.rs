@@ -67,14 +67,10 @@ pub(crate) struct ClusterOptions {
     pub(crate) ask_sudo_password: Option<bool>,
 }
 
-/// Concurrency, timeouts and failure handling of a run.
+/// The drains and the limits of a run.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Run options")]
 pub(crate) struct RunOptions {
-    /// Maximum unavailable workers (`5` or `10%`), including any that are already down
-    /// [default: `spec.update.maxUnavailable`, or 10%, at least 1 and at most 5]
-    #[arg(long, value_name = "N|%", value_parser = concurrency)]
-    pub(crate) concurrency: Option<Bound>,
     /// Timeout for draining a node, and for its workloads to return
     /// [default: `spec.update.drainTimeout`, or 10m]
     #[arg(long, value_name = "TIME", value_parser = nonzero_duration)]
@@ -85,6 +81,18 @@ pub(crate) struct RunOptions {
     /// Do not wait for this service, container or `NAMESPACE/NAME`, in addition to `spec.update.ignoreWorkloads`
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) ignore_workload: Vec<String>,
+    #[command(flatten)]
+    pub(crate) limits: RunLimits,
+}
+
+/// Concurrency, timeouts and failure handling of a run.
+#[derive(Debug, Clone, Default, Args)]
+#[command(next_help_heading = "Run options")]
+pub(crate) struct RunLimits {
+    /// Maximum unavailable workers (`5` or `10%`), including any that are already down
+    /// [default: `spec.update.maxUnavailable`, or 10%, at least 1 and at most 5]
+    #[arg(long, value_name = "N|%", value_parser = concurrency)]
+    pub(crate) concurrency: Option<Bound>,
     /// Maximum number of hosts to process in parallel [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) parallel_hosts: Option<u16>,
@@ -107,32 +115,44 @@ pub(crate) struct RunOptions {
     pub(crate) fail_on_warning: bool,
 }
 
+impl From<RunLimits> for RunOptions {
+    fn from(limits: RunLimits) -> Self {
+        Self {
+            limits,
+            ..Self::default()
+        }
+    }
+}
+
 impl RunOptions {
     /// Returns whether `--skip-check` has an effect on a check.
     pub(crate) fn can_skip(&self, id: &str) -> bool {
-        self.fail_on_warning || CheckId::is_skippable_id(id)
+        self.limits.fail_on_warning || CheckId::is_skippable_id(id)
     }
 
     /// Fails if `--skip-check` names a check on which it has no effect.
     pub(crate) fn validate(&self) -> Result<(), CliError> {
-        validate_skips(&self.skip_check, self.fail_on_warning)
+        validate_skips(&self.limits.skip_check, self.limits.fail_on_warning)
     }
 
     /// Returns the arguments that select these options.
     pub(crate) fn words(&self) -> Vec<String> {
         let seconds = |limit: Duration| format!("{}s", limit.as_secs());
         let values = [
-            ("concurrency", self.concurrency.map(|it| it.to_string())),
+            (
+                "concurrency",
+                self.limits.concurrency.map(|it| it.to_string()),
+            ),
             ("drain-timeout", self.drain_timeout.map(seconds)),
             (
                 "allow-unreachable",
-                self.allow_unreachable.map(|it| it.to_string()),
+                self.limits.allow_unreachable.map(|it| it.to_string()),
             ),
             (
                 "parallel-hosts",
-                self.parallel_hosts.map(|it| it.to_string()),
+                self.limits.parallel_hosts.map(|it| it.to_string()),
             ),
-            ("timeout", self.timeout.map(seconds)),
+            ("timeout", self.limits.timeout.map(seconds)),
             (
                 "ignore-workload",
                 Some(self.ignore_workload.join(",")).filter(|names| !names.is_empty()),
@@ -142,11 +162,11 @@ impl RunOptions {
         let values = values.filter_map(|(name, value)| Some([format!("--{name}"), value?]));
         let flags = [
             ("--force-drain", self.force_drain),
-            ("--break-lock", self.break_lock),
-            ("--fail-on-warning", self.fail_on_warning),
+            ("--break-lock", self.limits.break_lock),
+            ("--fail-on-warning", self.limits.fail_on_warning),
         ];
         let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
-        let skipped = self.skip_check.iter();
+        let skipped = self.limits.skip_check.iter();
         values
             .chain(skipped.map(|id| ["--skip-check".to_owned(), id.clone()]))
             .flatten()

@@ -167,8 +167,8 @@ pub struct PlannedStep {
 }
 
 impl PlannedStep {
-    /// Returns whether a saved plan must list the step. Waits, backups and records need no entry, so
-    /// that a release can add them without invalidating the plans of earlier releases.
+    /// Returns whether a saved plan must list the step. Waits, backups and records need no entry,
+    /// because an interrupted run or the passing of time can make them necessary.
     pub fn needs_review(&self) -> bool {
         let is_exempt = match self.kind {
             // Finishing an interrupted upgrade restarts MKE.

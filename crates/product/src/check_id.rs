@@ -1,4 +1,4 @@
-//! The ids of all checks. Programs depend on them, so an id is never renamed or reused.
+//! The ids of all checks. Programs match on them, so an id is never reused for another check.
 //!
 //! A check that rests on a belief about other software, or on a measurement that can mislead, is
 //! skippable. Identity, majorities, losses, host keys and the verification of TLS are required.
@@ -219,8 +219,8 @@ checks! {
     BackupContents "backup-contents" Required Run "a backup lacks a part, or has one that is not restored"
     ForeignBackup "foreign-backup" Required Run "a backup belongs to another cluster, or its cluster is unknown"
     OtherMkeRelease "other-mke-release" Required Run "a restore needs another `spec.mke.version`"
-    EmptyInstall "empty-install" Skippable Run "an empty MKE or MSR would replace one that has backups, and `spec.cluster.protect` is set"
-    EarlierBackups "earlier-backups" Required Run "MKE or MSR was installed empty, and backups of an earlier one exist"
+    EmptyInstall "empty-install" Skippable Run "an empty swarm, MKE or MSR would replace one that has backups, and `spec.cluster.protect` is set"
+    EarlierBackups "earlier-backups" Required Run "a swarm, MKE or MSR was installed empty, and backups of an earlier one exist"
     RestoreTarget "restore-target" Required Run "the hosts do not match the backup"
     RestoreEngine "restore-engine" Skippable Run "a plain swarm would be restored on an older engine"
     UnfinishedRestore "unfinished-restore" Required Run "a restore has not finished"
@@ -240,7 +240,6 @@ checks! {
     IgnoredErrors "ignored-errors" Required Run "the configuration has errors in settings that the command can run without"
     OtherRun "other-run" Required Run "another run holds the lock"
     SshSetup "ssh-setup" Required Run "a local key or setting of SSH is ignored, or the limit of open files is too low"
-    UnpinnedPlan "unpinned-plan" Required Run "a saved plan of an earlier version does not pin values and hooks"
     PlanChanged "plan-changed" Required Run "a step is not in the saved plan"
     FailOnWarning "fail-on-warning" Required Run "the plan or the status has a warning, and `--fail-on-warning` is set"
     SafetyRule "safety-rule" Required Run "a step would break a [safety rule](safety.md#the-rules)"

@@ -1,13 +1,13 @@
-//! Compatibility with the syntax of older versions and with common variations.
+//! Compatibility with the syntax of the Go Launchpad and with common variations.
 //!
-//! Older versions accepted `-name` for `--name`, `help` after a command, and `h` for `help`. All of
+//! The Go Launchpad accepts `-name` for `--name`, `help` after a command, and `h` for `help`. All of
 //! these still work. Flags may also precede the command.
 
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, Command};
 
-/// Long flags that older versions accepted with a single dash.
+/// Long flags that the Go Launchpad accepts with a single dash.
 const LONG_FLAGS: &[&str] = &[
     "debug",
     "trace",
@@ -28,15 +28,13 @@ const LONG_FLAGS: &[&str] = &[
     "email",
     "shell",
     "kind",
-    "merge",
-    "output",
     "username",
     "password",
     "Password",
     "help",
 ];
 
-/// Flags of `exec` that older versions accepted with a single dash.
+/// Flags of `exec` that the Go Launchpad accepts with a single dash.
 const EXEC_FLAGS: &[&str] = &[
     "target",
     "interactive",
@@ -189,7 +187,7 @@ mod tests {
         assert_eq!(apply.common.trace, Some(true));
         assert_eq!(apply.common.disable_telemetry, Some(true));
         assert_eq!(apply.common.accept_license, Some(true));
-        assert_eq!(apply.run.concurrency, None);
+        assert_eq!(apply.run.limits.concurrency, None);
     }
 
     #[test]

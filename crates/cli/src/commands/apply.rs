@@ -96,10 +96,6 @@ pub(crate) async fn run(world: &mut World, arguments: &ApplyArguments) -> Result
         purpose: Some(Purpose::Install),
         confirm_policy: (!arguments.yes).then_some(ConfirmPolicy::Apply),
         inputs: RunInputs {
-            newer_warnings: reviewed
-                .as_ref()
-                .map(Reviewed::newer_warnings)
-                .unwrap_or_default(),
             unlocked_backups,
             ..inputs
         },

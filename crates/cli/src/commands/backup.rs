@@ -18,8 +18,8 @@ use crate::backups::{Prompt, Retention, prepare};
 use crate::error::CliError;
 use crate::input::configuration;
 use crate::options::{
-    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunOptions,
-    check_id, duration,
+    BackupOptions, ClusterOptions, Common, NotifyOptions, OutputFormat, PlanPrinting, RunLimits,
+    RunOptions, check_id, duration,
 };
 use crate::run::outcome;
 use crate::run::session::{self, Request};
@@ -102,12 +102,12 @@ async fn create(world: &mut World, arguments: &BackupArguments) -> Result<u8, Cl
     };
     let backups = prepare(world, &config, &arguments.backup, prompt).await?;
     let retention = Retention::of(world, &config, &arguments.backup, arguments.keep);
-    let options = RunOptions {
+    let options = RunOptions::from(RunLimits {
         timeout: arguments.timeout,
         skip_check: arguments.skip_check.clone(),
         fail_on_warning: arguments.fail_on_warning,
-        ..RunOptions::default()
-    };
+        ..RunLimits::default()
+    });
     let mut request = Request {
         run: Some(&options),
         mode,

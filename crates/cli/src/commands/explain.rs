@@ -170,9 +170,10 @@ fn guide(check: CheckId) -> &'static str {
         ClusterName => "safety.md#the-cluster-name",
         NodeRole | MkeDemotion => "change.md#change-a-role",
         NodeInactive | ManagerInactive => "change.md#take-a-node-out-for-repairs",
-        LeftDrained | UnfinishedRoll | FailedCommand | CommandRunning | NothingToResume => {
+        LeftDrained | UnfinishedRoll | CommandRunning | NothingToResume => {
             "patching.md#resume-a-roll"
         }
+        FailedCommand => "patching.md#half-changed-hosts",
         PendingHooks => "configuration.md#maintenance-hooks",
         UnlistedNode | ListedNode => "change.md#remove-a-node",
         OldNode => "change.md#replace-a-dead-host",
@@ -189,7 +190,8 @@ fn guide(check: CheckId) -> &'static str {
         }
         AddressPool | SwarmFlags => "install.md#networks-of-the-swarm",
         PodNetwork | InstallSettings => "configuration.md#settings-that-only-an-install-reads",
-        MkeState | OtherMkeRelease | MkeLeftovers | UnfinishedRestore => "recovery.md#restore-mke",
+        MkeState | OtherMkeRelease | MkeLeftovers => "recovery.md#restore-mke",
+        UnfinishedRestore => "recovery.md",
         MkeHealth | MkeNodeReady | VersionSkew | MissingReplicas | EncryptedOverlays => {
             "troubleshooting.md#status"
         }
@@ -213,7 +215,7 @@ fn guide(check: CheckId) -> &'static str {
         }
         OtherRun => "troubleshooting.md#the-cluster-is-locked",
         SshSetup => "access.md",
-        UnpinnedPlan | PlanChanged => "safety.md#saved-plans",
+        PlanChanged => "safety.md#saved-plans",
         FailOnWarning => "ids.md#fail-on-warnings",
         SafetyRule => "safety.md#the-rules",
         InternalError => "troubleshooting.md#report-a-problem",

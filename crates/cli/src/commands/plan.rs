@@ -39,7 +39,7 @@ pub(crate) struct PlanArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
     /// Print a plan saved by `--out`, without connecting to any host
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "facts", "upgrade_path", "ChangeOptions", "RunOptions"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["out", "facts", "upgrade_path", "ChangeOptions", "drain_timeout", "force_drain", "ignore_workload", "RunLimits"])]
     pub(crate) show: Option<PathBuf>,
     /// Save host facts, without secrets, for `rehearse --from`
     #[arg(long, value_name = "FILE")]

@@ -1,6 +1,6 @@
 //! `launchpad reset`: dissolves the cluster, and removes MKE and MCR from all configured hosts.
 
-use clap::{Arg, Args};
+use clap::Args;
 use config::Reads;
 use phase::{Ending, Mode};
 use product::commands::reset::{kept, reset};
@@ -8,7 +8,9 @@ use product::commands::supported::Purpose;
 
 use crate::error::CliError;
 use crate::input::configuration;
-use crate::options::{ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions, on};
+use crate::options::{
+    ClusterOptions, Common, NotifyOptions, PlanPrinting, RunLimits, RunOptions, on,
+};
 use crate::run::consent::ConfirmPolicy;
 use crate::run::finished::Finished;
 use crate::run::outcome;
@@ -16,7 +18,6 @@ use crate::run::session::{self, Request};
 use crate::world::World;
 
 #[derive(Debug, Clone, Args)]
-#[command(mut_args(hide_drain_flag))]
 pub(crate) struct ResetArguments {
     /// Configuration file (same as `--config`)
     #[arg(value_name = "PATH", conflicts_with = "config")]
@@ -33,23 +34,11 @@ pub(crate) struct ResetArguments {
     #[command(flatten)]
     pub(crate) notify: NotifyOptions,
     #[command(flatten)]
-    pub(crate) run: RunOptions,
+    pub(crate) limits: RunLimits,
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
     #[command(flatten)]
     pub(crate) common: Common,
-}
-
-/// A reset drains nothing. The flags stay accepted, because they were released.
-fn hide_drain_flag(flag: Arg) -> Arg {
-    if matches!(
-        flag.get_long(),
-        Some("drain-timeout" | "force-drain" | "ignore-workload")
-    ) {
-        flag.hide(true)
-    } else {
-        flag
-    }
 }
 
 pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result<u8, CliError> {
@@ -62,8 +51,9 @@ pub(crate) async fn run(world: &mut World, arguments: &ResetArguments) -> Result
                 .to_owned(),
         ));
     }
+    let options = RunOptions::from(arguments.limits.clone());
     let request = Request {
-        run: Some(&arguments.run),
+        run: Some(&options),
         mode: if arguments.dry_run {
             Mode::Plan
         } else {

@@ -17,7 +17,7 @@ use super::rollout::RolloutOptions;
 use crate::error::CliError;
 use crate::input::command_secrets::{self, is_pasteable};
 use crate::input::configuration;
-use crate::options::{RunOptions, nonzero_duration};
+use crate::options::nonzero_duration;
 use crate::run::{outcome, session};
 use crate::world::World;
 
@@ -198,10 +198,8 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         program: run.config.masked_command(&arguments.work.program),
         ..arguments.work.clone()
     };
-    let options = RunOptions {
-        break_lock: false,
-        ..arguments.options.run.clone()
-    };
+    let mut options = arguments.options.run.clone();
+    options.limits.break_lock = false;
     let mut words = options.words();
     if let Some(notify) = &arguments.options.notify.notify {
         words.extend(["--notify".to_owned(), notify.clone()]);

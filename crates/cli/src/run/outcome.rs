@@ -45,8 +45,6 @@ pub(crate) struct Outcome {
     pub(crate) directory: Option<String>,
     plan: Option<Value>,
     earlier_plans: Vec<Value>,
-    /// Released, and always empty.
-    earlier_runs: [(); 0],
     /// The first line of `status`, which has no run.
     #[serde(skip)]
     pub(crate) verdict: Option<String>,
@@ -82,7 +80,6 @@ impl Outcome {
             directory: directory.map(|path| path.display().to_string()),
             plan: None,
             earlier_plans: Vec::new(),
-            earlier_runs: [],
             verdict: None,
         }
     }
@@ -126,7 +123,6 @@ impl Outcome {
             directory: None,
             plan: None,
             earlier_plans: Vec::new(),
-            earlier_runs: [],
             verdict: None,
         }
     }

@@ -15,7 +15,6 @@ use product::check_id::CheckId;
 use product::run::{DrainSettings, Run};
 use report::fold::Titles;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use sha2::Sha256;
 
 use crate::error::CliError;
@@ -32,15 +31,6 @@ const MAX_FILE_SIZE: usize = 256 << 20;
 
 /// Maximum number of differences to list.
 const MAX_LISTED_STEPS: usize = 5;
-
-/// The warnings that were added after 0.6.0, oldest first. Append each new one: saved plans store the length of this list.
-const ADDED_WARNINGS: &[CheckId] = &[
-    CheckId::AddressPool,
-    CheckId::SwarmFlags,
-    CheckId::ManagerInactive,
-    CheckId::SwarmAddress,
-    CheckId::SmallMtu,
-];
 
 /// The ids of the risks that need approval, apart from the notice `outage`.
 const HARMS: [CheckId; 4] = [
@@ -62,11 +52,8 @@ pub(crate) struct Reviewed {
     /// The titles of the phases. Empty in files written by earlier releases.
     #[serde(default)]
     pub(crate) titles: Titles,
-    /// Absent in files written by earlier releases.
+    /// Absent in the oldest files, which can only be shown.
     pins: Option<Pins>,
-    /// How many of [`ADDED_WARNINGS`] the release that saved the plan had.
-    #[serde(default)]
-    known_warnings: usize,
     /// The command line to suggest for creating a new plan.
     #[serde(skip)]
     again: String,
@@ -114,7 +101,6 @@ impl Reviewed {
             cluster: run.config.name.clone(),
             workers: DrainSettings::of(run),
             pins: Some(Pins::new(&plan)),
-            known_warnings: ADDED_WARNINGS.len(),
             plan,
             titles,
             again: String::new(),
@@ -126,18 +112,9 @@ impl Reviewed {
         &self.plan.skipped_checks
     }
 
-    /// Returns the warnings that are newer than the plan. Upgrading launchpad must not revoke its approval.
-    pub(crate) fn newer_warnings(&self) -> Vec<CheckId> {
-        ADDED_WARNINGS
-            .iter()
-            .skip(self.known_warnings)
-            .copied()
-            .collect()
-    }
-
     /// Checks that a run has the worker settings of the plan, and skips no further checks.
     pub(crate) fn check(&self, run: &Run) -> Result<(), CliError> {
-        // The other ids only exempt warnings, which may be newer than the plan.
+        // The other ids only exempt warnings from `--fail-on-warning`.
         let skipped = run.inputs.skipped_checks.iter().flatten();
         let mut skipped = skipped.filter(|id| CheckId::is_skippable_id(id));
         if let Some(id) = skipped.find(|id| !self.skipped_checks().contains(id)) {
@@ -198,20 +175,14 @@ impl Reviewed {
                 found.cluster
             )));
         }
-        if found.pins.is_none() {
-            let message = format!(
-                "`{shown}` was written by an earlier version of launchpad, so later changes to \
-                 values and hooks are not detected"
-            );
-            world.warn(CheckId::UnpinnedPlan, message, None);
-        }
         let change = match found.plan.hops.is_empty() {
             true => change.clone(),
             false => change.with_multi_hop()?,
         };
         let mut run = flags.clone();
-        let is_missing = |id: &&String| flags.can_skip(id) && !flags.skip_check.contains(id);
-        run.skip_check
+        let is_missing = |id: &&String| flags.can_skip(id) && !flags.limits.skip_check.contains(id);
+        run.limits
+            .skip_check
             .extend(found.skipped_checks().iter().filter(is_missing).cloned());
         let (file, options) = (&*path.to_string_lossy(), &change.plan_words(&run)[..]);
         let again = config.command_line(Suggest::SavePlan { file, options });
@@ -223,12 +194,10 @@ impl Reviewed {
     pub(crate) fn omitted(&self, plan: &PlanReport) -> Option<String> {
         let key = |step: &PlannedStep| (step.phase.clone(), step.target.clone());
         let planned: BTreeSet<_> = plan.steps.iter().map(key).collect();
-        // Files without pins have no targets.
-        let steps = self.plan.steps.iter().filter(|_| self.pins.is_some());
         let is_omitted = |step: &&PlannedStep| {
             step.disruption > Disruption::None && !planned.contains(&key(step))
         };
-        let omitted: Vec<_> = steps.filter(is_omitted).collect();
+        let omitted: Vec<_> = self.plan.steps.iter().filter(is_omitted).collect();
         let first = omitted.iter().take(MAX_LISTED_STEPS);
         let lines: String = first
             .map(|step| format!("\n  {}: {}", step.subject(), step.what))
@@ -255,65 +224,31 @@ impl Reviewed {
             return Ok(());
         }
         let message = "the run would now cause outages that the saved plan did not show";
-        let mut failure =
-            Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
+        let mut failure = self.refusal(message);
         let listed = new.iter().take(MAX_LISTED_STEPS);
         failure.causes = listed
             .map(|risk| format!("{risk}: {}", risk.cause))
             .collect();
-        Err(failure.with_id(PLAN_CHANGED))
+        Err(failure)
     }
 
     /// Returns the steps of `plan` that were not reviewed.
-    fn unreviewed<'p>(&self, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
-        let steps = plan.steps.iter().filter(|step| step.needs_review());
-        if let Some(pins) = &self.pins {
-            let mut permissions = Permissions::of(&self.plan);
-            let is_new = |step: &&PlannedStep| {
-                let digest = keyed(&pins.key, step);
-                !permissions.take(&PlannedStep {
-                    digest,
-                    ..(*step).clone()
-                })
-            };
-            return steps.filter(is_new).collect();
-        }
-        let mut unused: Vec<&PlannedStep> = self.plan.steps.iter().collect();
+    fn unreviewed<'p>(&self, pins: &Pins, plan: &'p PlanReport) -> Vec<&'p PlannedStep> {
+        let mut permissions = Permissions::of(&self.plan);
         let is_new = |step: &&PlannedStep| {
-            let found = unused.iter().position(|old| is_same_step(old, step));
-            found.map(|index| unused.remove(index)).is_none()
+            let digest = keyed(&pins.key, step);
+            !permissions.take(&PlannedStep {
+                digest,
+                ..(*step).clone()
+            })
         };
+        let steps = plan.steps.iter().filter(|step| step.needs_review());
         steps.filter(is_new).collect()
     }
-}
 
-/// Compares a step from a legacy file, which has no pins or targets, with a current step.
-fn is_same_step(old: &PlannedStep, new: &PlannedStep) -> bool {
-    old.phase == new.phase
-        && (old.host == new.host || !new.changes_host())
-        && has_keys_of(&old.change, &new.change)
-}
-
-/// Returns whether `new` has every key of `old` with the same value. Extra keys are allowed only at
-/// the top level of the change, not in nested maps such as labels.
-fn has_keys_of(old: &Value, new: &Value) -> bool {
-    // Phases that drain a node nest their change under a `change` key.
-    if let (Some(old), Some(new)) = (old.get("change"), new.get("change")) {
-        return has_keys_of(old, new);
-    }
-    let unpinned = new["unpinned_flags"].as_array();
-    let pinned = |flags: &Value| {
-        let mut flags = flags.as_array()?.clone();
-        flags.retain(|flag| flag != "--debug" && !unpinned.is_some_and(|all| all.contains(flag)));
-        Some(flags)
-    };
-    let is_same = |(key, value): (&String, &Value)| match key.as_str() {
-        "flags" => pinned(value) == pinned(&new[key]),
-        _ => new.get(key) == Some(value),
-    };
-    match old.as_object() {
-        Some(old) => old.iter().all(is_same),
-        None => old == new,
+    fn refusal(&self, message: &str) -> Failure {
+        let hint = format!("review a new plan: `{}`", self.again);
+        Failure::new(message).hint(hint).with_id(PLAN_CHANGED)
     }
 }
 
@@ -321,7 +256,10 @@ fn has_keys_of(old: &Value, new: &Value) -> bool {
 impl Consent for Reviewed {
     /// Rejects unreviewed steps and outages. Reviewed steps may be absent if an interrupted run completed them.
     async fn ask(&self, plan: &PlanReport, _: &[PhaseName]) -> Result<(), Failure> {
-        let new = self.unreviewed(plan);
+        let Some(pins) = &self.pins else {
+            return Err(self.refusal("the saved plan is too old to record the values of its steps"));
+        };
+        let new = self.unreviewed(pins, plan);
         if new.is_empty() {
             return self.check_risks(plan);
         }
@@ -332,12 +270,10 @@ impl Consent for Reviewed {
             }
             false => "the cluster or its configuration has changed since the plan was created",
         };
-        let mut failure =
-            Failure::new(message).hint(format!("review a new plan: `{}`", self.again));
-        failure.id = Some(PLAN_CHANGED.to_owned());
+        let mut failure = self.refusal(message);
         let first = new.iter().take(MAX_LISTED_STEPS);
         let line = |step: &&PlannedStep| {
-            let is_alike = |old: &PlannedStep| is_same_step(old, step);
+            let is_alike = |old: &PlannedStep| old.phase == step.phase && old.target == step.target;
             let difference = match self.plan.steps.iter().any(is_alike) {
                 true => "values differ from the plan",
                 false => "not in the plan",

@@ -139,7 +139,7 @@ pub(crate) async fn run_with_prompts(
     let clock = Arc::clone(&world.now);
     let debug = is_debug(world, request.common) || is_trace(world, request.common);
     let inputs = RunInputs {
-        max_unavailable: request.run.and_then(|flags| flags.concurrency),
+        max_unavailable: request.run.and_then(|flags| flags.limits.concurrency),
         drain_timeout: request.run.and_then(|flags| flags.drain_timeout),
         forces_drain: request.run.is_some_and(|flags| flags.force_drain),
         ignored_workloads: request
@@ -147,7 +147,13 @@ pub(crate) async fn run_with_prompts(
             .map_or_else(Vec::new, |flags| flags.ignore_workload.clone()),
         skipped_checks: request.run.map(|flags| {
             let reviewed = request.reviewed.iter().flat_map(Reviewed::skipped_checks);
-            flags.skip_check.iter().chain(reviewed).cloned().collect()
+            flags
+                .limits
+                .skip_check
+                .iter()
+                .chain(reviewed)
+                .cloned()
+                .collect()
         }),
         is_dry_run: request.mode == Mode::Plan,
         debug,
@@ -376,7 +382,7 @@ fn options(
 ) -> Options {
     let flags = request.run;
     let parallel = flags
-        .and_then(|flags| flags.parallel_hosts)
+        .and_then(|flags| flags.limits.parallel_hosts)
         .map(usize::from);
     let workers = run.workers().len();
     Options {
@@ -388,18 +394,18 @@ fn options(
         owner,
         mode: request.mode,
         limits: Limits::new(parallel),
-        allow_unreachable: match flags.map(|flags| flags.allow_unreachable) {
+        allow_unreachable: match flags.map(|flags| flags.limits.allow_unreachable) {
             Some(Some(bound)) => bound.of(workers),
             Some(None) => run.config.update.max_failures as usize,
             None => 0,
         },
         clean_up: request.clean_up,
         timeout: flags
-            .and_then(|flags| flags.timeout)
+            .and_then(|flags| flags.limits.timeout)
             .filter(|limit| !limit.is_zero()),
-        break_lock: flags.is_some_and(|flags| flags.break_lock),
+        break_lock: flags.is_some_and(|flags| flags.limits.break_lock),
         warnings: Vec::new(),
-        fail_on_warning: flags.is_some_and(|flags| flags.fail_on_warning),
+        fail_on_warning: flags.is_some_and(|flags| flags.limits.fail_on_warning),
         consent: None,
     }
 }

@@ -97,7 +97,6 @@ fn before(text: &str) -> Result<Before, String> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StartingPoint {
     /// Only the operating system is installed
-    #[value(alias = "fresh")]
     Bare,
     /// The configured cluster is already installed
     Installed,

@@ -31,7 +31,6 @@ const MAX_ARCHIVES: usize = 100;
 
 const IMAGES_DIR: &str = "images/";
 
-/// Kept outside `images/`, because older launchpad versions load everything there on Linux hosts.
 const WINDOWS_IMAGES_DIR: &str = "windows-images/";
 
 /// The tar block size.
@@ -535,7 +534,7 @@ mod tests {
             writer.write(&saved(machine)).await.unwrap();
             writer.end(images(machine)).await.unwrap();
         }
-        let contents = writer.finish().await.unwrap();
+        writer.finish().await.unwrap();
 
         let bundle = OfflineBundle::open(&path).unwrap();
 
@@ -544,10 +543,6 @@ mod tests {
             let ids: Vec<&str> = found.map(|file| file.images[0].id.as_str()).collect();
             assert_eq!(ids, [machine]);
         }
-        // Older versions of launchpad load all of `images/` on Linux hosts.
-        let files = contents.iter().map(|content| content.file.as_str());
-        let on_linux: Vec<&str> = files.filter(|file| file.starts_with("images/")).collect();
-        assert_eq!(on_linux, ["images/mke-3.8.8.tar"]);
     }
 
     #[test]

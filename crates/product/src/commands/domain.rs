@@ -63,9 +63,7 @@ impl Domain for ClusterDomain {
 
     fn accepted_warnings(run: &Run) -> Vec<&'static str> {
         // The lock decides whether a run may continue beside another.
-        let other_run = (!run.inputs.is_dry_run).then_some(&CheckId::OtherRun);
-        let accepted = run.inputs.newer_warnings.iter().chain(other_run);
-        accepted.map(|id| id.as_str()).collect()
+        Vec::from_iter((!run.inputs.is_dry_run).then_some(CheckId::OtherRun.as_str()))
     }
 
     fn veto(hosts: &Hosts) -> Option<Finding> {

@@ -29,7 +29,6 @@ use config::Stack;
 use phase::phases::Severity;
 use phase::{Finding, HostId};
 
-use crate::check_id::CheckId;
 use crate::maintenance::agenda::half_changed;
 use crate::maintenance::{hooks, roll, upgrade_mke_on_workers};
 use crate::mke::{self, certificate_checks};
@@ -69,9 +68,6 @@ enum Cell {
     Stays,
     /// Only if the managers have a swarm. An earlier reset may have left nodes without managers.
     InSwarm,
-    /// With the id that `status` has released for this state.
-    NodeState,
-    MkeHealth,
 }
 
 struct Row {
@@ -119,7 +115,7 @@ checks! {
     Swarm cluster::empty_swarm:                   __         Yes    __          __       __       __       __;
     Swarm cluster::unfinished_swarm_restore:      Yes        Yes    Yes         __       __       __       __;
     Mke   cluster::unfinished_restore:            Yes        Yes    __          __       __       __       __;
-    Mke   cluster::unfinished_recovery:           MkeHealth  Yes    __          __       __       __       __;
+    Mke   cluster::unfinished_recovery:           Yes        Yes    __          __       __       __       __;
     Mke   cluster::failed_upgrade:                Yes        __     __          __       __       __       __;
     Mke   cluster::mke_down:                      Yes        __     __          __       __       __       __;
     Mke   cluster::possible_recovery:             Yes        Yes    Yes         __       __       __       __;
@@ -128,9 +124,9 @@ checks! {
     Swarm foreign_engines::all:                   Yes        __     __          __       __       __       __;
     Swarm hosts::findings:                        Yes        __     __          __       __       __       __;
     Swarm host::conflicts::clocks:                Warn       __     __          __       __       __       __;
-    Swarm members::outsiders:                     NodeState  Yes    Yes         Yes      __       InSwarm  Yes,
+    Swarm members::outsiders:                     Yes        Yes    Yes         Yes      __       InSwarm  Yes,
         unless members::split_managers;
-    Swarm members::wrong_roles:                   NodeState  Yes    Yes         Yes      __       InSwarm  Yes;
+    Swarm members::wrong_roles:                   Yes        Yes    Yes         Yes      __       InSwarm  Yes;
     Swarm members::broken:                        Yes        Yes    Yes         Yes      Yes      __       Yes;
     Swarm members::mute:                          Yes        Yes    Yes         Yes      Yes      __       Yes;
     Swarm members::unsettled:                     Yes        __     __          __       __       __       __;
@@ -244,8 +240,6 @@ impl Cell {
         match self {
             Self::Error => finding.severity = Severity::Error,
             Self::Warn => finding.severity = Severity::Warning,
-            Self::NodeState => finding.id = CheckId::NodeState.as_str(),
-            Self::MkeHealth => finding.id = CheckId::MkeHealth.as_str(),
             Self::Errors if finding.severity != Severity::Error => return None,
             Self::Stays if is_selected_and_up(hosts, finding.host?) => return None,
             Self::Unselected if hosts.run.may_change(finding.host?) => return None,

@@ -86,9 +86,7 @@ pub struct Facts {
     /// The cause of each failed query that only leaves something unknown, by its subject.
     #[serde(skip)]
     pub unknown: BTreeMap<String, Cause>,
-    /// Installer containers that have not been removed yet, by name. For compatibility, plans show
-    /// only the MKE installer, under its original key.
-    #[serde(rename = "bootstrap", serialize_with = "products::installer_of_mke")]
+    /// Installer containers that have not been removed yet, by name.
     pub installers: BTreeMap<&'static str, InstallerContainer>,
     /// SHA-256 of each file of the external server certificate, by file name.
     pub certificates: BTreeMap<String, String>,

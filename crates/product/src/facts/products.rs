@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use config::Agreement;
 use phase::Known;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 
-use crate::tool::MKE;
 use crate::tool::names::{MKE_ETCD, MKE_KUBELET};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -135,11 +134,4 @@ impl InstallerContainer {
     pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("unknown", String::as_str)
     }
-}
-
-pub(crate) fn installer_of_mke<S: Serializer>(
-    installers: &BTreeMap<&'static str, InstallerContainer>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    installers.get(MKE.container).serialize(serializer)
 }

@@ -14,19 +14,6 @@ use crate::tool::{LABEL_OPERATION, LABEL_REQUEST, LABEL_VERSION, Tool};
 /// Allows an upgrade without a recent backup.
 pub const FORCE_BACKUP: &str = "--force-recent-backup";
 
-/// The flags that launchpad adds and that released plans pin. Changing this list, or when and how
-/// these flags are added, invalidates those plans.
-const PINNED: [&str; 8] = [
-    "--cloud-provider",
-    "--existing-config",
-    "--external-server-cert",
-    FORCE_BACKUP,
-    "--id",
-    "--manual-worker-upgrade",
-    "--pull",
-    "--san",
-];
-
 /// Starts the container. $1 holds the flags as shell text; the other arguments (`docker run`
 /// options, image and operation) are placed before the flags. The container's environment is read
 /// from stdin, so it does not appear in the environment or arguments of any host process.
@@ -100,23 +87,12 @@ pub enum Found {
 }
 
 impl Operation {
-    /// Returns the inputs that a saved plan pins, for [`phase::Phase::values`]. `given` holds the
-    /// flags of the configuration.
-    pub fn values(&self, given: &Flags) -> serde_json::Value {
+    /// Returns the inputs that a saved plan pins, for [`phase::Phase::values`]. A plan may be
+    /// applied with or without `--debug`.
+    pub fn values(&self) -> serde_json::Value {
         let secrets: Vec<_> = self.secrets.iter().map(Secret::exposed).collect();
-        let unpinned = self.unpinned_flags(given);
-        let flags = Vec::from_iter(self.flags.iter().filter(|flag| !unpinned.contains(flag)));
+        let flags = Vec::from_iter(self.flags.iter().filter(|flag| *flag != "--debug"));
         serde_json::json!([self.name, self.image, flags, secrets])
-    }
-
-    /// Returns the flags that may differ from a saved plan: `--debug`, and those that launchpad adds.
-    pub fn unpinned_flags(&self, given: &Flags) -> Vec<String> {
-        let given = given.shell_words();
-        let is_unpinned = |flag: &&String| {
-            let name = flag.split(['=', ' ']).next().unwrap_or_default();
-            *flag == "--debug" || !given.contains(flag) && !PINNED.contains(&name)
-        };
-        self.flags.iter().filter(is_unpinned).cloned().collect()
     }
 
     pub fn compare(&self, found: Option<&InstallerContainer>) -> Found {
@@ -253,14 +229,12 @@ mod tests {
     }
 
     #[test]
-    fn a_new_flag_changes_the_values_only_if_it_is_configured() {
-        let (old, new) = (operation(&["--id=a"]), operation(&["--id=a", "--new=b"]));
-        let mut given = Flags::default();
+    fn every_flag_but_debug_changes_the_values() {
+        let values = |flags| operation(flags).values();
 
-        assert_eq!(old.values(&given), new.values(&given));
-        assert_ne!(old.values(&given), operation(&["--id=b"]).values(&given));
-        given.add_first("--new", &["b".to_owned()]);
-        assert_ne!(old.values(&given), new.values(&given));
+        assert_eq!(values(&["--id=a"]), values(&["--id=a", "--debug"]));
+        assert_ne!(values(&["--id=a"]), values(&["--id=b"]));
+        assert_ne!(values(&["--id=a"]), values(&["--id=a", "--new=b"]));
     }
 
     #[test]

@@ -369,11 +369,7 @@ impl<C: Serialize> Serialize for NodeStep<C> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let value = match self {
             Self::Drain => json!("drain"),
-            Self::Change(change) => match json!(change) {
-                // The change of a restart was released as `null`.
-                Value::Null => Value::Null,
-                change => json!({ "change": change }),
-            },
+            Self::Change(change) => json!({ "change": change }),
             Self::Return => json!("return"),
             Self::Hooks(hooks) => json!({ "hooks": hooks }),
         };

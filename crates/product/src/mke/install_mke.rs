@@ -43,9 +43,6 @@ pub struct Install {
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
-    /// See [`Operation::unpinned_flags`].
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unpinned_flags: Vec<String>,
     pub is_under_way: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier_attempt: Option<Earlier>,
@@ -176,7 +173,6 @@ impl Phase<ClusterDomain> for InstallMke {
             }
         }
         let change = Install {
-            unpinned_flags: operation.unpinned_flags(&hosts.run.config.expect_mke().install_flags),
             version: operation.version,
             image: operation.image,
             flags: operation.flags,
@@ -210,7 +206,7 @@ impl Phase<ClusterDomain> for InstallMke {
     fn values(&self, _: &Step<&Install>, hosts: &Hosts) -> Value {
         let config = hosts.run.config.expect_mke().config_data.as_ref();
         json!([
-            operation(&hosts.run).values(&hosts.run.config.expect_mke().install_flags),
+            operation(&hosts.run).values(),
             config.map(ExposeSecret::expose_secret)
         ])
     }

@@ -15,7 +15,7 @@ use phase::{
 };
 use secrecy::SecretString;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::catalogue::Catalogue;
 use crate::discovery::{emit_versions, gather};
@@ -47,9 +47,6 @@ pub struct Upgrade {
     pub image: String,
     /// The flags, without secrets.
     pub flags: Vec<String>,
-    /// See [`Operation::unpinned_flags`].
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unpinned_flags: Vec<String>,
 }
 
 impl fmt::Display for Upgrade {
@@ -104,27 +101,15 @@ pub(crate) fn operation(run: &Run, cluster: &Cluster) -> Operation {
     }
 }
 
-/// Returns whether saved plans omit [`FORCE_BACKUP`]. They pin it only as the sign of `--no-backup`,
-/// or as a configured flag.
-fn is_force_unpinned(run: &Run) -> bool {
-    run.inputs.stores_backups && !run.config.expect_mke().upgrade_flags.has(FORCE_BACKUP)
-}
-
-/// See [`Phase::values`].
+/// See [`Phase::values`]. A plan with a backup must not run without one.
 pub(crate) fn values(hosts: &Hosts) -> Value {
-    let mut operation = operation(&hosts.run, &hosts.cluster);
-    if is_force_unpinned(&hosts.run) {
-        operation.flags.retain(|flag| flag != FORCE_BACKUP);
-    }
-    operation.values(&hosts.run.config.expect_mke().upgrade_flags)
+    let operation = operation(&hosts.run, &hosts.cluster);
+    json!([operation.values(), hosts.run.inputs.stores_backups])
 }
 
 pub(crate) fn change(hosts: &Hosts, from: &str) -> Upgrade {
     let operation = operation(&hosts.run, &hosts.cluster);
-    let mut unpinned_flags = operation.unpinned_flags(&hosts.run.config.expect_mke().upgrade_flags);
-    unpinned_flags.extend(is_force_unpinned(&hosts.run).then(|| FORCE_BACKUP.to_owned()));
     Upgrade {
-        unpinned_flags,
         from: from.to_owned(),
         to: operation.version,
         image: operation.image,

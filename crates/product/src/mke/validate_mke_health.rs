@@ -30,8 +30,6 @@ pub struct ValidateMkeHealth;
 
 #[derive(Debug, Serialize)]
 pub struct WaitForMke {
-    /// The value of `nodesHealthRetry`. Only a released key of the JSON; `validate-mke-nodes` waits.
-    pub node_rounds: u32,
     /// Timeout for all managers to respond.
     #[serde(skip)]
     pub limit: Duration,
@@ -74,7 +72,6 @@ impl Phase<ClusterDomain> for ValidateMkeHealth {
             starting(&hosts[id].facts).is_some() || hosts[id].facts.probed.lacks_mke_images
         });
         let change = WaitForMke {
-            node_rounds: hosts.run.config.expect_mke().nodes_health_retry,
             limit: match cluster.is_disturbed || restarts {
                 true => RECOVERY_TIMEOUT,
                 false => STEADY_TIMEOUT,

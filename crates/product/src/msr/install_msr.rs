@@ -29,9 +29,6 @@ pub struct Install {
     pub image: String,
     /// The installer's flags, without secrets.
     pub flags: Vec<String>,
-    /// See [`Operation::unpinned_flags`].
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unpinned_flags: Vec<String>,
     /// The id of the new replica, or `None` if the installer chooses it.
     pub replica: Option<String>,
     pub is_under_way: bool,
@@ -142,7 +139,6 @@ impl Phase<ClusterDomain> for InstallMsr {
         let found = operation.compare(facts.installers.get(MSR.container));
         let is_under_way = found == Found::Same;
         let change = Install {
-            unpinned_flags: operation.unpinned_flags(&msr.install_flags),
             version: msr.version.to_string(),
             image: operation.image,
             flags: operation.flags,

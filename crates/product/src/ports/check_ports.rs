@@ -9,7 +9,6 @@ use async_trait::async_trait;
 use configurer::ports::Protocol;
 use phase::{
     Context, Disruption, Failure, HostId, Phase, Plan, PlanReport, Polled, Polling, Scope, Step,
-    StepKind,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -122,12 +121,6 @@ impl Phase<ClusterDomain> for CheckPorts {
         if hosts.ids().count() < 2 {
             return Plan::skip("there is one host");
         }
-        // The plans that earlier releases have saved for an upgrade lack this step.
-        let kind = if new.iter().any(is_new) {
-            StepKind::Change
-        } else {
-            StepKind::Recovery
-        };
         let change = TestPorts {
             tested: new.len(),
             hosts: new,
@@ -135,7 +128,6 @@ impl Phase<ClusterDomain> for CheckPorts {
         let why = "all nodes must be able to reach each other";
         Step::new(first, change, why, Disruption::None)
             .for_cluster()
-            .of_kind(kind)
             .into()
     }
 

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::offline_bundle::OfflineBundle;
 use crate::archive::stored_backup::{Searched, StoredBackup};
-use crate::check_id::CheckId;
 use crate::run::{Job, Run};
 
 /// The options from the command line and the environment.
@@ -28,8 +27,6 @@ pub struct RunInputs {
     pub ignored_workloads: Vec<String>,
     /// `--skip-check`. `None` if the command does not have that flag.
     pub skipped_checks: Option<BTreeSet<String>>,
-    /// The warnings that did not exist when the saved plan was approved.
-    pub newer_warnings: Vec<CheckId>,
     /// Whether the run only plans. It then leaves no trace, and also reports newer engines.
     pub is_dry_run: bool,
     /// `--only`: the hosts that may be changed. `None` means all hosts.
@@ -62,7 +59,6 @@ impl Default for RunInputs {
             forces_drain: false,
             ignored_workloads: Vec::new(),
             skipped_checks: None,
-            newer_warnings: Vec::new(),
             is_dry_run: false,
             only: None,
             optional: BTreeSet::new(),

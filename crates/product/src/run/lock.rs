@@ -533,18 +533,12 @@ mod tests {
     }
 
     #[test]
-    fn records_are_compatible_with_earlier_releases() {
+    fn a_record_without_a_process_is_read() {
         let earlier = r#"{"run_id":"1","owner":"a@b","command":"apply","started_at":"now"}"#;
 
-        let mut stored: StoredRecord = serde_json::from_str(earlier).unwrap();
-        assert_eq!(stored.process.replace("7".to_owned()), None);
-        let text = serde_json::to_string(&stored).unwrap();
+        let stored: StoredRecord = serde_json::from_str(earlier).unwrap();
 
-        assert_eq!(text, earlier.replace('}', r#","process":"7"}"#));
-        assert_eq!(
-            serde_json::from_str::<LockRecord>(&text).unwrap(),
-            stored.record
-        );
+        assert_eq!((&*stored.record.run_id, stored.process), ("1", None));
     }
 
     #[test]

@@ -67,23 +67,6 @@ fn sibling_commands_have_the_same_flags() {
 }
 
 #[test]
-fn reset_accepts_the_flags_of_drains_without_showing_them() {
-    let line = "launchpad reset --drain-timeout 1m --force-drain --ignore-workload web";
-
-    let parsed = cli::definition().try_get_matches_from(line.split(' '));
-    let help = commands()["launchpad reset"]
-        .clone()
-        .render_long_help()
-        .to_string();
-
-    assert!(parsed.is_ok(), "{parsed:?}");
-    assert!(
-        !help.contains("drain") && !help.contains("--ignore-workload"),
-        "{help}"
-    );
-}
-
-#[test]
 fn a_short_flag_has_one_meaning() {
     let mut meanings: BTreeMap<char, BTreeSet<String>> = BTreeMap::new();
     for command in commands().values() {

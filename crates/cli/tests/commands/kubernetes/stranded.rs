@@ -6,7 +6,6 @@ use super::control_plane::{Client, ControlPlane};
 use super::scenarios::{Scenario, Trouble};
 use super::{cause_trouble, populate};
 use crate::site::{Site, assert_has, settle};
-use crate::swarm::networks::as_saved_by_0_6;
 
 const ROLL: &str = "roll --yes --reboot --drain-timeout 1m --only";
 
@@ -30,20 +29,6 @@ async fn real_pods_that_cannot_return_are_named() {
         build(Some(&servers.client)).await;
         parked(Some(&servers.client)).await;
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_one_time_pod_does_not_refuse_the_plan_of_an_earlier_release() {
-    let mut site = with_build(None).await;
-    site.hosts.insert("w4", "mcrConfig: {debug: true}");
-    let line = "apply --plan plan.json --fail-on-warning --skip-check LP-C0084";
-    let plan = site.expect("plan --out plan.json", 3).await;
-    let current = site.expect_after(plan, line, 1).await;
-    as_saved_by_0_6(&current);
-
-    let ran = site.expect_after(current, line, 0).await;
-
-    assert_has(&ran.stderr, "may never run again: ci/build");
 }
 
 async fn with_build(real: Option<&Client>) -> Site {

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use insta::assert_snapshot;
-use serde_json::Value;
 
 use crate::engine::restarts::UNDRAINED;
-use crate::site::{Site, settle};
+use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran, run_in, sent};
 
-/// A plan saved in the format of commit 0508bb08. Its steps match the changes made by the test.
+/// A plan saved in the format of commit 0508bb08.
 const WITHOUT_PINS: &str = include_str!("../data/plan-without-pins.json");
 
 async fn save(site: &Site, flags: &str) -> String {
@@ -111,38 +110,23 @@ async fn saved_plan_stops_before_unreviewed_follow_up_steps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn legacy_plan_without_pins_runs_with_a_warning() {
+async fn a_plan_without_digests_is_shown_but_not_applied() {
     let mut site = Site::undrained(&["m1", "w1", "w2"], &[]).await;
-    site.on(
-        "m1",
-        "docker node update --label-rm com.mirantis.launchpad.cluster m1",
+    site.hosts
+        .insert("w1", "hooks: {apply: {after: [touch /tmp/ran]}}");
+
+    let shown = run_in(
+        home_with(WITHOUT_PINS),
+        &site.fleet,
+        "",
+        "plan --show plan.json",
     )
     .await;
-    site.hosts.remove("w2");
-    (site.mke, site.cluster) = ("3.8.12", "prune: true");
-    let keys = "mcrConfig: {debug: true}, environment: {SITE: east}, hooks: {apply: {after: [id]}}";
-    site.hosts.insert("w1", keys);
-    // The sample came from another swarm, so update its ids. Descriptions must not affect matching.
-    let current: Value = serde_json::from_str(&save(&site, " --no-backup").await).unwrap();
-    let mut sample: Value = serde_json::from_str(WITHOUT_PINS).unwrap();
-    for step in sample["plan"]["steps"].as_array_mut().unwrap() {
-        step["what"] = "another text".into();
-        let mut steps = current["plan"]["steps"].as_array().unwrap().iter();
-        let same = steps.find(|one| one["phase"] == step["phase"]).unwrap();
-        for id in ["/change/node", "/change/flags/0"] {
-            if let Some(old) = step.pointer_mut(id) {
-                old.clone_from(same.pointer(id).unwrap());
-            }
-        }
-    }
-    let sample = sample.to_string();
+    let refused = apply(&site, WITHOUT_PINS, 1).await;
 
-    let refused = apply(&site, &sample.replace("3.8.12", "3.8.11"), 1).await;
-    let ran = apply(&site, &sample, 0).await;
-
-    assert_snapshot!(refused.transcript());
-    assert_snapshot!(ran.transcript());
-    site.assert_nodes("m1 w1").await;
+    assert_has(&shown.stdout, "3.8.12");
+    assert_has(&refused.stderr, "review a new plan: `launchpad plan");
+    site.on("w1", "test ! -e /tmp/ran").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -162,7 +146,8 @@ fn read_sample(name: &str) -> String {
     std::fs::read_to_string(samples.join(name)).unwrap()
 }
 
-/// Applies the plans that `data/released-plans/record.sh` has saved with a release, in their order.
+/// Opens the plans that `data/released-plans/record.sh` has saved with a release, in their order. Each
+/// either runs, or asks for a new plan.
 async fn apply_plans_of(release: &str) -> (Site, String) {
     let id_after = |start: &str, plan: &str| Some(plan.split_once(start)?.1[..25].to_owned());
     let site = Site::bare(&["m1", "r1", "w1", "w2"], &[]);
@@ -183,16 +168,17 @@ async fn apply_plans_of(release: &str) -> (Site, String) {
             }
         });
 
+        let run = |line| run_in(home_with(&plan), &site.fleet, &config, line);
+        let shown = run("plan --show plan.json").await;
         // `--debug` makes launchpad add a flag for each installer.
-        let line = "apply --debug --plan plan.json";
-        let ran = run_in(home_with(&plan), &site.fleet, &config, line).await;
+        let mut ran = run("apply --debug --plan plan.json").await;
+        if ran.stderr.contains("review a new plan") {
+            assert_has(&ran.stderr, "nothing was changed");
+            ran = run("apply --yes").await;
+        }
 
+        assert_has(&shown.stdout, "Plan for the cluster `toy`");
         assert_eq!(ran.status, 0, "{name}: {}", ran.stderr);
-        assert!(
-            !ran.stderr.contains("did not run"),
-            "{name}: {}",
-            ran.stderr
-        );
         settle().await;
     }
     site.assert_nodes("m1 r1 w1").await;
@@ -233,13 +219,13 @@ async fn assert_plans_and_labels_work(release: &str) {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn plans_of_0508bb08_still_run() {
+async fn plans_of_0508bb08_still_open() {
     apply_plans_of("0508bb08").await;
 }
 
 #[tokio::test(start_paused = true)]
 #[ignore = "slow"]
-async fn plans_of_32c7200a_still_run() {
+async fn plans_of_32c7200a_still_open() {
     apply_plans_of("32c7200a").await;
 }
 

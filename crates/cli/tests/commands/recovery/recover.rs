@@ -511,7 +511,6 @@ async fn json_covers_the_recovery_the_backup_and_the_restore() {
         Vec::from_iter(phases),
         ["force-new-swarm", "back-up-current-mke"]
     );
-    assert_eq!(result["earlier_runs"], serde_json::json!([]));
     assert_eq!(result["command"], "recover");
     assert_eq!(result["result"], "done");
     assert_eq!(result["backups"].as_array().unwrap().len(), 1);

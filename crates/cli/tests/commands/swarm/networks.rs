@@ -108,32 +108,6 @@ async fn with_mke_only_the_plan_that_creates_the_swarm_warns_about_the_pool() {
     assert!(!warns(&site, "address-pool").await);
 }
 
-/// Removes from `plan.json` the key that tells which newer warnings its release had.
-pub(crate) fn as_saved_by_0_6(ran: &crate::Ran) {
-    let path = ran.home.path().join("work/plan.json");
-    let mut saved: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-    saved.as_object_mut().unwrap().remove("known_warnings");
-    std::fs::write(path, saved.to_string()).unwrap();
-}
-
-#[tokio::test(start_paused = true)]
-async fn newer_warnings_do_not_refuse_the_plan_of_an_earlier_release() {
-    const APPLY: &str = "apply --plan plan.json --fail-on-warning";
-    let mut site = attached_to([10, 0, 0, 21], 24);
-    set_flags(&mut site, "--data-path-addr=eth0");
-    let plan = site.expect("plan --out plan.json", 3).await;
-    let line = format!("{APPLY} --skip-check LP-C0084");
-    let current = site.expect_after(plan, &line, 1).await;
-    as_saved_by_0_6(&current);
-
-    let with_old_warning = site.expect_after(current, APPLY, 1).await;
-    let applied = site.expect_after(with_old_warning, &line, 0).await;
-
-    assert_has(&applied.stderr, "[address-pool]");
-    assert_has(&applied.stderr, "[swarm-flags]");
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_bridge_inside_the_first_networks_warns() {
     for (settings, is_covered) in [

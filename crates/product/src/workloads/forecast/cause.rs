@@ -16,7 +16,7 @@ pub(super) enum Class {
 }
 
 pub(super) struct Text {
-    /// Programs depend on it, so it is never renamed.
+    /// A value of the JSON output.
     pub(super) name: &'static str,
     pub(super) class: Class,
     /// A clause that the names of the workloads follow.
@@ -44,11 +44,6 @@ macro_rules! causes {
 }
 
 impl Cause {
-    /// Returns whether it was added to an existing warning after 0.6.0.
-    pub(super) fn is_recent(self) -> bool {
-        matches!(self, Self::StrandedVolume | Self::UnownedPod)
-    }
-
     /// Returns the variant for a workload with a volume. A second replica or another node would start a
     /// second server on the same data, or one without the data, so these have no remedy.
     pub(super) fn with_data(self) -> Self {

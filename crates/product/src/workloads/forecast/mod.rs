@@ -214,10 +214,6 @@ fn present(
         Class::Outage => ("outage", Some("Outage")),
         Class::Pin => ("pin", Some("Pin")),
         Class::Unknown => ("unknown", Some("Unknown")),
-        // `--fail-on-warning` must not refuse the saved plan of an earlier release for these.
-        Class::Warning(check) if cause.is_recent() && !run.inputs.newer_warnings.is_empty() => {
-            (check.as_str(), Some("Outage"))
-        }
         Class::Warning(check) => (check.as_str(), None),
     };
     let risk = |(workload, detail)| Risk {

@@ -34,7 +34,7 @@ const DIGEST_LENGTH: usize = 4;
 pub(super) fn changes(plan: &PlanReport) -> BTreeMap<String, String> {
     let mut digests: BTreeMap<&String, Vec<u8>> = BTreeMap::new();
     let accompanying = [Effect::RunsHooks, Effect::Drains, Effect::ReturnsToService];
-    // A download changes nothing on the host, and the records of 0.5.0 were made without one.
+    // A download changes nothing on the host.
     let is_change =
         |step: &&PlannedStep| step.changes_host() && step.phase != download_packages::ID;
     let plan_patches = plan
