@@ -1,5 +1,7 @@
 //! Packages that an administrator has excluded from changes, with apt, dnf or zypper.
 
+use wildmatch::WildMatch;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rig::packages::Manager;
@@ -183,18 +185,7 @@ fn of_zypper(lines: &[&str]) -> Vec<Hold> {
 
 /// Returns whether `text` matches a pattern with `*` and `?`.
 pub fn matches(pattern: &str, text: &str) -> bool {
-    let (mut pattern_rest, mut text_rest) = (pattern.chars(), text.chars());
-    match (pattern_rest.next(), text_rest.next()) {
-        (None, letter) => letter.is_none(),
-        (Some('*'), letter) => {
-            matches(pattern_rest.as_str(), text)
-                || letter.is_some() && matches(pattern, text_rest.as_str())
-        }
-        (Some(wanted), letter) => {
-            letter.is_some_and(|letter| wanted == '?' || wanted == letter)
-                && matches(pattern_rest.as_str(), text_rest.as_str())
-        }
-    }
+    WildMatch::new(pattern).matches(text)
 }
 
 /// Splits `name-epoch:version-release.*`, or `epoch:name-version-release.*` as yum writes it.

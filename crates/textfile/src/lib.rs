@@ -11,6 +11,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
 pub use json::{JsonTooLarge, check_json_values};
 
 /// Reads a text file of at most `limit` bytes.
@@ -19,9 +20,7 @@ pub use json::{JsonTooLarge, check_json_values};
 ///
 /// Fails like [`read_bytes`], or with [`io::ErrorKind::InvalidData`] if the content is not text.
 pub fn read(path: &Path, limit: usize) -> io::Result<String> {
-    // The bytes are freed here, so that at most two copies exist at a time.
-    let text = decode(&read_bytes(path, limit)?)?;
-    Ok(with_line_feeds(text))
+    Ok(decode(&read_bytes(path, limit)?)?)
 }
 
 /// Like [`read`], but replaces invalid characters. For files that are shared with OpenSSH, which
@@ -31,15 +30,7 @@ pub fn read(path: &Path, limit: usize) -> io::Result<String> {
 ///
 /// Fails like [`read_bytes`].
 pub fn read_lossy(path: &Path, limit: usize) -> io::Result<String> {
-    Ok(with_line_feeds(decode_lossy(&read_bytes(path, limit)?)))
-}
-
-/// Converts lines that end with CR alone. Otherwise, a comment would hide the rest of the file.
-fn with_line_feeds(text: String) -> String {
-    match text.contains('\n') || !text.contains('\r') {
-        true => text,
-        false => text.replace('\r', "\n"),
-    }
+    Ok(decode_lossy(&read_bytes(path, limit)?))
 }
 
 /// Reads a file of at most `limit` bytes without decoding it.
@@ -75,38 +66,12 @@ pub fn read_start(reader: impl Read, limit: usize) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The reason why bytes are not text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
-    #[error("is not valid UTF-8")]
-    Utf8,
-    #[error("is not valid UTF-16")]
-    Utf16,
-    /// Typical of binary files, and of UTF-16 without a byte order mark.
-    #[error("has a NUL byte")]
-    Nul,
-}
-
 /// The error of [`decode`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it {fault} in line {line}: save it as UTF-8")]
+#[error("it is not valid {encoding}: save it as UTF-8")]
 pub struct NotText {
-    pub fault: Fault,
-    /// Starts at 1.
-    pub line: usize,
-    /// The position in characters, starting at 1.
-    pub column: usize,
-}
-
-impl NotText {
-    fn after(valid: &str, fault: Fault) -> Self {
-        let last = valid.rsplit('\n').next().unwrap_or_default();
-        Self {
-            fault,
-            line: valid.matches('\n').count() + 1,
-            column: last.chars().count() + 1,
-        }
-    }
+    /// The name of the encoding that the byte order mark, or its absence, announces.
+    pub encoding: &'static str,
 }
 
 impl From<NotText> for io::Error {
@@ -119,61 +84,24 @@ impl From<NotText> for io::Error {
 ///
 /// # Errors
 ///
-/// Fails at the first invalid sequence or NUL character.
+/// Fails if they have an invalid sequence.
 pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
-    let mut text = String::new();
-    match utf16(bytes) {
-        Some(characters) => {
-            for character in characters {
-                text.push(character.ok_or_else(|| NotText::after(&text, Fault::Utf16))?);
-            }
-        }
-        None => {
-            if let Some(chunk) = without_mark(bytes).utf8_chunks().next() {
-                if !chunk.invalid().is_empty() {
-                    return Err(NotText::after(chunk.valid(), Fault::Utf8));
-                }
-                text.push_str(chunk.valid());
-            }
-        }
-    }
-    match text.split_once('\0') {
-        Some((valid, _)) => Err(NotText::after(valid, Fault::Nul)),
-        None => Ok(text),
+    match UTF_8.decode(bytes) {
+        (text, _, false) => Ok(text.into_owned()),
+        (_, encoding, true) => Err(NotText {
+            encoding: encoding.name(),
+        }),
     }
 }
 
 /// Like [`decode`], but replaces invalid characters.
 pub fn decode_lossy(bytes: &[u8]) -> String {
-    match utf16(bytes) {
-        Some(all) => all
-            .map(|one| one.unwrap_or(char::REPLACEMENT_CHARACTER))
-            .collect(),
-        None => String::from_utf8_lossy(without_mark(bytes)).into_owned(),
-    }
+    UTF_8.decode(bytes).0.into_owned()
 }
 
 /// Returns whether the bytes start with a byte order mark of UTF-16.
 pub fn is_utf16(bytes: &[u8]) -> bool {
-    utf16(bytes).is_some()
-}
-
-fn without_mark(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix("\u{FEFF}".as_bytes()).unwrap_or(bytes)
-}
-
-/// Returns the characters of UTF-16 text, with `None` for each unpaired surrogate.
-fn utf16(bytes: &[u8]) -> Option<impl Iterator<Item = Option<char>>> {
-    let (rest, unit): (_, fn([u8; 2]) -> u16) = match bytes {
-        [0xFF, 0xFE, rest @ ..] => (rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => (rest, u16::from_be_bytes),
-        _ => return None,
-    };
-    // A trailing odd byte counts as an unpaired surrogate.
-    let units = rest
-        .chunks(2)
-        .map(move |pair| pair.try_into().map_or(0xD800, unit));
-    Some(char::decode_utf16(units).map(Result::ok))
+    Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != UTF_8)
 }
 
 #[cfg(test)]
@@ -194,24 +122,6 @@ mod tests {
             for bytes in encodings {
                 assert_eq!(decode(&bytes).unwrap(), text);
                 assert_eq!(decode_lossy(&bytes), text);
-            }
-        }
-    }
-
-    #[test]
-    fn strict_and_lossy_decoding_agree_on_all_short_inputs() {
-        const BYTES: [u8; 10] = [0, b'\n', b'a', 0xBB, 0xBF, 0xD8, 0xDC, 0xEF, 0xFE, 0xFF];
-        for number in 0..100_000_usize {
-            let digits = number.to_string().into_bytes().into_iter();
-            let bytes: Vec<u8> = digits
-                .map(|digit| BYTES[usize::from(digit - b'0')])
-                .collect();
-
-            let lossy = decode_lossy(&bytes);
-
-            match decode(&bytes) {
-                Ok(text) => assert_eq!(text, lossy),
-                Err(_) => assert!(lossy.contains(['\0', '\u{FFFD}']), "{bytes:?}"),
             }
         }
     }

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytesize::ByteSize;
 use clap::Args;
 use config::Reads;
 use jiff::SignedDuration;
+use jiff::{Span, SpanRelativeTo};
 use phase::Ending;
 use report::Table;
 use report::elapsed::Elapsed;
@@ -276,23 +278,17 @@ async fn confirm(world: &mut World, runs: usize, size: u64) -> Result<(), CliErr
 }
 
 fn room(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{} kB", bytes.div_ceil(1000)),
-        1_000_000..1_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10),
-    }
+    ByteSize(bytes).display().si().to_string()
 }
 
 /// Parses a duration, also accepting days (`30d`).
 fn age(text: &str) -> Result<Duration, String> {
-    const DAY: u64 = 24 * 60 * 60;
-    let days = text
-        .strip_suffix('d')
-        .and_then(|days| days.parse::<u64>().ok());
-    let seconds = days.and_then(|days| days.checked_mul(DAY));
-    let time = seconds
-        .map(Duration::from_secs)
-        .or_else(|| config::duration(text));
+    let with_days = || {
+        let span: Span = text.parse().ok()?;
+        let time = span.to_duration(SpanRelativeTo::days_are_24_hours());
+        time.ok()?.try_into().ok()
+    };
+    let time = config::duration(text).or_else(with_days);
     time.ok_or_else(|| format!("invalid time `{text}`; use for example `30d` or `12h`"))
 }
 

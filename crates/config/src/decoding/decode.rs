@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use secrecy::SecretString;
-use textfile::NotText;
 
 use crate::decoding::content::Content;
 use crate::decoding::substitute::is_emptied;
@@ -457,9 +456,9 @@ impl<'c> Value<'c> {
     pub(crate) fn text_file(&self) -> Option<(PathBuf, SecretString)> {
         let (path, content) = self.file()?;
         match textfile::decode(&content) {
-            Ok(text) => Some((path, SecretString::from(text))),
-            Err(NotText { fault, line, .. }) => {
-                let message = format!("{} {fault} in line {line}", self.full_path());
+            Ok(text) if !text.contains('\0') => Some((path, SecretString::from(text))),
+            _ => {
+                let message = format!("{} is not a text file", self.full_path());
                 let problem = self.wrong(Code::FileNotText, message);
                 self.add(problem.hint("use a UTF-8 text file, such as PEM or TOML"));
                 None

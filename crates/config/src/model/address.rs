@@ -3,6 +3,8 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use ipnet::IpNet;
+
 /// The reason why a string is not a valid host address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
@@ -71,73 +73,57 @@ pub(crate) fn in_url(address: &str) -> String {
 
 /// A network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Network {
-    address: IpAddr,
-    prefix: u32,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// Parses CIDR notation.
     pub fn parse(text: &str) -> Option<Self> {
-        let (address, prefix) = text.split_once('/')?;
-        let address: IpAddr = address.parse().ok()?;
-        let is_number = prefix.chars().all(|c| c.is_ascii_digit());
-        let prefix = prefix.parse().ok().filter(|_| is_number)?;
-        let widest = if address.is_ipv4() { 32 } else { 128 };
-        (prefix <= widest).then_some(Self { address, prefix })
+        text.parse().ok().map(Self)
     }
 
     pub fn prefix_length(self) -> u32 {
-        self.prefix
+        self.0.prefix_len().into()
     }
 
+    /// A prefix that is too long gives a network of one address.
     pub(crate) fn v4(address: u32, prefix: u32) -> Self {
-        let address = IpAddr::V4(address.into());
-        Self { address, prefix }
+        Self::new(IpAddr::V4(address.into()), prefix)
+    }
+
+    fn new(address: IpAddr, prefix: u32) -> Self {
+        let prefix = u8::try_from(prefix).unwrap_or(u8::MAX);
+        IpNet::new(address, prefix).map_or(Self::host(address), Self)
     }
 
     /// Creates a network that contains only `address`.
     pub fn host(address: IpAddr) -> Self {
-        let prefix = if address.is_ipv4() { 32 } else { 128 };
-        Self { address, prefix }
+        Self(address.into())
     }
 
     /// Returns the start of this network: the smallest part with `count` subnets of the prefix length
     /// `size`, or the whole network if it has fewer.
     #[must_use]
     pub fn first_subnets(self, size: u32, count: u32) -> Self {
-        let IpAddr::V4(address) = self.address else {
+        if self.0.addr().is_ipv6() {
             return self;
-        };
-        let mask = u32::MAX.checked_shl(32 - self.prefix).unwrap_or(0);
+        }
         let prefix = size.saturating_sub(count.next_power_of_two().trailing_zeros());
-        Self::v4(u32::from(address) & mask, prefix.clamp(self.prefix, 32))
+        Self::new(self.0.network(), prefix.max(self.prefix_length()))
     }
 
     pub fn contains(self, address: IpAddr) -> bool {
-        self.overlaps(Self::host(address))
+        self.0.contains(&address)
     }
 
     /// Returns whether the two networks have any address in common.
     pub fn overlaps(self, other: Self) -> bool {
-        let prefix = self.prefix.min(other.prefix);
-        match (self.address, other.address) {
-            (IpAddr::V4(a), IpAddr::V4(b)) => {
-                let mask = u32::MAX.checked_shl(32 - prefix).unwrap_or(0);
-                u32::from(a) & mask == u32::from(b) & mask
-            }
-            (IpAddr::V6(a), IpAddr::V6(b)) => {
-                let mask = u128::MAX.checked_shl(128 - prefix).unwrap_or(0);
-                u128::from(a) & mask == u128::from(b) & mask
-            }
-            _ => false,
-        }
+        self.0.contains(&other.0) || other.0.contains(&self.0)
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.prefix)
+        self.0.fmt(f)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use jiff::SignedDuration;
+
 use crate::decoding::decode::Value;
 use crate::schema;
 
@@ -139,33 +141,17 @@ fn nonzero_duration(text: &str) -> Option<Duration> {
     duration(text).filter(|time| !time.is_zero())
 }
 
-/// Parses a duration such as `90s`, `30m` or `1h30m0s`. A number without a unit is in seconds.
+/// Parses a duration such as `90s`, `30m` or `1h30m0s`, in whole seconds. A number without a unit is in seconds.
 pub fn duration(text: &str) -> Option<Duration> {
-    let seconds = text.parse().ok().or_else(|| seconds_of_units(text))?;
-    Some(Duration::from_secs(seconds)).filter(|time| *time <= MAX_DURATION)
+    let time = match text.parse() {
+        Ok(seconds) => Duration::from_secs(seconds),
+        Err(_) => text.parse::<SignedDuration>().ok()?.try_into().ok()?,
+    };
+    (time <= MAX_DURATION && time.subsec_nanos() == 0).then_some(time)
 }
 
 /// Keeps deadlines within the range of the clock.
 const MAX_DURATION: Duration = Duration::from_hours(365 * 24);
-
-fn seconds_of_units(text: &str) -> Option<u64> {
-    let mut total: u64 = 0;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let digits = rest.find(|letter: char| !letter.is_ascii_digit())?;
-        let number: u64 = rest[..digits].parse().ok()?;
-        let mut after = rest[digits..].chars();
-        let factor = match after.next()? {
-            's' => 1,
-            'm' => 60,
-            'h' => 3600,
-            _ => return None,
-        };
-        total = total.checked_add(number.checked_mul(factor)?)?;
-        rest = after.as_str();
-    }
-    (!text.is_empty()).then_some(total)
-}
 
 #[cfg(test)]
 mod tests {
@@ -188,6 +174,8 @@ mod tests {
         for text in [
             "",
             "5d",
+            "-5m",
+            "500ms",
             "m",
             "1h30",
             "99999999999999999999s",

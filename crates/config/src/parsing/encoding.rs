@@ -1,10 +1,10 @@
 //! Decodes the bytes of a document into text.
 
-use textfile::{Fault, NotText};
+use textfile::NotText;
 
 use crate::diagnostics::code::Code;
 use crate::diagnostics::diagnostic::Diagnostic;
-use crate::text::source::{MAX_DOCUMENT_SIZE, Position, Source, Text};
+use crate::text::source::{MAX_DOCUMENT_SIZE, Source, Text};
 
 /// Decodes a document as UTF-8, or as UTF-16 if it starts with a UTF-16 byte order mark.
 ///
@@ -18,30 +18,27 @@ pub(crate) fn decode(source: Source) -> Result<Text, Box<Diagnostic>> {
         let message = format!("the configuration is larger than {limit} MiB");
         return Err(Box::new(Diagnostic::of_file(Code::TooLarge, name, message)));
     }
-    match textfile::decode(&text) {
-        Ok(text) => Ok(Text::new(name, text)),
-        Err(error) => Err(Box::new(unreadable(name, error))),
+    let text = textfile::decode(&text).map_err(|NotText { encoding }| {
+        let problem = (Code::NotText, format!("is not valid {encoding}"));
+        let shown = Text::new(name.clone(), textfile::decode_lossy(&text));
+        unreadable(shown, char::REPLACEMENT_CHARACTER, problem)
+    })?;
+    let text = Text::new(name, text);
+    if text.text.contains('\0') {
+        let problem = (Code::NulByte, "has a NUL byte".to_owned());
+        return Err(unreadable(text, '\0', problem));
     }
+    Ok(text)
 }
 
-fn unreadable(name: String, error: NotText) -> Diagnostic {
-    let NotText {
-        fault,
-        line,
-        column,
-    } = error;
-    let (code, hint) = match fault {
-        Fault::Utf8 | Fault::Utf16 => (Code::NotText, "save it as UTF-8"),
-        Fault::Nul => (
-            Code::NulByte,
-            "save it as UTF-8, or as UTF-16 with a byte order mark",
-        ),
-    };
-    Diagnostic {
-        position: Some(Position { line, column }),
-        hint: Some(hint.to_owned()),
-        ..Diagnostic::of_file(code, name, format!("the configuration {fault}"))
-    }
+/// Returns a diagnostic that points to the first `wrong` character.
+fn unreadable(text: Text, wrong: char, (code, fault): (Code, String)) -> Box<Diagnostic> {
+    let offset = text.text.find(wrong).unwrap_or_default();
+    Box::new(Diagnostic {
+        position: Some(text.position(offset)),
+        hint: Some("save it as UTF-8".to_owned()),
+        ..Diagnostic::of_file(code, text.name, format!("the configuration {fault}"))
+    })
 }
 
 #[cfg(test)]
@@ -73,11 +70,11 @@ mod tests {
             ),
             (
                 b"\xFF\xFEa\0\n\0b",
-                "LP-C0002 (2, 1) the configuration is not valid UTF-16",
+                "LP-C0002 (2, 1) the configuration is not valid UTF-16LE",
             ),
             (
                 b"\xFE\xFF\xD8\0\0a",
-                "LP-C0002 (1, 1) the configuration is not valid UTF-16",
+                "LP-C0002 (1, 1) the configuration is not valid UTF-16BE",
             ),
             (
                 b"a: 1\nb\0: 2",

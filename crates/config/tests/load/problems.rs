@@ -673,7 +673,7 @@ fn rejects_unusable_file_references() {
         ),
         (
             "licenseFilePath: bin",
-            "13: `/work/bin` is not valid UTF-8 in line 1 | spec.mke.licenseFilePath | \
+            "13: `/work/bin` is not a text file | spec.mke.licenseFilePath | \
              use a UTF-8 text file, such as PEM or TOML",
         ),
         (

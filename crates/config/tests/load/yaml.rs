@@ -147,7 +147,7 @@ fn reports_encoding_errors_with_their_position() {
         ),
         (
             b"\xFF\xFEk\0\n\0\x00\xD8",
-            "LP-C0002 2:1 the configuration is not valid UTF-16",
+            "LP-C0002 2:1 the configuration is not valid UTF-16LE",
         ),
         (
             b"kind: mke\n\0\0\0\0",

@@ -10,7 +10,7 @@ use crate::check_id::CheckId;
 use crate::engine::configure_mcr::{self, WriteDaemonJson};
 use crate::engine::storage::CONTAINERD_STORE_SINCE;
 use crate::facts::{EngineState, Facts};
-use crate::host::checks::{gigabytes, min_disk};
+use crate::host::checks::{min_disk, size_text};
 use crate::run::cluster::Mke;
 use crate::run::{Hosts, Run};
 
@@ -52,13 +52,13 @@ pub(crate) fn image_store(hosts: &Hosts, id: HostId, facts: &Facts) -> Option<Fi
     let message = format!(
         "the engine will store its images in {path}, on `{}` with {} free, instead of under {root}",
         store.mount,
-        gigabytes(free),
+        size_text(free),
     );
     let needed = min_disk(run, id);
     Some(match free < needed {
         true => CheckId::DiskSpace.error(
             id,
-            format!("{message}; it needs {}", gigabytes(needed)),
+            format!("{message}; it needs {}", size_text(needed)),
             hint,
         ),
         false => CheckId::DiskSpace.warning(id, message, hint),

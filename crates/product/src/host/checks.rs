@@ -1,5 +1,6 @@
 //! Pure per-host checks shared by several commands.
 
+use bytesize::ByteSize;
 use config::{KubernetesNetwork, Role, Stack, Suggest};
 use configurer::environment::TruncatedLine;
 use configurer::family::Unsupported;
@@ -254,8 +255,8 @@ pub(crate) fn min_disk(run: &Run, id: HostId) -> u64 {
     }
 }
 
-pub(crate) fn gigabytes(bytes: u64) -> String {
-    format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10)
+pub(crate) fn size_text(bytes: u64) -> String {
+    ByteSize(bytes).display().si().to_string()
 }
 
 pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
@@ -271,8 +272,8 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             id,
             format!(
                 "a {role} needs {} of memory, but the host has {}",
-                gigabytes(min_memory),
-                gigabytes(memory)
+                size_text(min_memory),
+                size_text(memory)
             ),
             "give the host more memory; the MKE installer refuses hosts with far too little",
         ));
@@ -293,9 +294,9 @@ pub(crate) fn resources(run: &Run, id: HostId, facts: &Facts) -> Vec<Finding> {
             id,
             format!(
                 "a {role} needs {} of free disk under {}, but the host has {}",
-                gigabytes(min_disk),
+                size_text(min_disk),
                 data_root,
-                gigabytes(disk)
+                size_text(disk)
             ),
             "free disk space there, or use a larger disk",
         ));

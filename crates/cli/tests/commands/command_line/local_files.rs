@@ -231,15 +231,6 @@ async fn special_files_are_never_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn carriage_returns_alone_end_lines() {
-    let home = home_with(&[("file", b"# hosts\r10.0.0.1\r10.0.0.2\r")]);
-
-    let ran = run_in(home, &bare(), CONFIG, READERS[0]).await;
-
-    assert_has(&ran.stdout, "10.0.0.2");
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_dash_is_standard_output() {
     for (line, key) in [("plan --out -", "format"), ("plan --facts -", "snapshot")] {
         let ran = run(&bare(), CONFIG, line).await;

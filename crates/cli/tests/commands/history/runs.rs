@@ -160,7 +160,7 @@ async fn prune_requires_confirmation_and_keeps_active_runs() {
     assert_eq!(pruned.status, 0, "{}", pruned.stderr);
     assert!(pruned.stdout.contains("00000001"), "{}", pruned.stdout);
     assert!(
-        pruned.stderr.contains("Removed 1 run, freed 1 kB."),
+        pruned.stderr.contains("Removed 1 run, freed 64 B."),
         "{}",
         pruned.stderr
     );

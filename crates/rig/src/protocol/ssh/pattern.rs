@@ -1,32 +1,10 @@
 //! Pattern matching for ssh_config and known_hosts: `*`, `?`, and lists with `!`.
 
+use wildmatch::WildMatch;
+
 /// Returns whether `text` matches `pattern`. `*` matches any text and `?` matches one character.
 pub fn matches(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
-    let (mut p, mut t) = (0, 0);
-    // The position of the last `*`, and the end of the text that it has consumed.
-    let mut star: Option<(usize, usize)> = None;
-    while t < text.len() {
-        match pattern.get(p) {
-            Some(b'*') => {
-                star = Some((p, t));
-                p += 1;
-            }
-            Some(wanted) if *wanted == b'?' || *wanted == text[t] => {
-                p += 1;
-                t += 1;
-            }
-            _ => {
-                let Some((at, taken)) = star else {
-                    return false;
-                };
-                star = Some((at, taken + 1));
-                p = at + 1;
-                t = taken + 1;
-            }
-        }
-    }
-    pattern[p..].iter().all(|byte| *byte == b'*')
+    WildMatch::new(pattern).matches(text)
 }
 
 /// Returns whether `text` matches at least one pattern and no negated (`!`) pattern.

@@ -89,14 +89,16 @@ fn without_comment(line: &str) -> &str {
 
 /// Parses a host line into the host name or range, and its variables.
 fn host(line: &str) -> Result<(String, Variables), String> {
-    let words = shell_words(line).ok_or("a quote is not closed")?;
+    let words = shlex::split(line).ok_or("a quote is not closed")?;
     let mut words = words.into_iter();
     let name = words.next().unwrap_or_default();
     let mut variables = Variables::new();
     for word in words {
-        let (name, value) = assignment(&word)
+        let (name, value) = word
+            .split_once('=')
+            .filter(|(name, _)| !name.is_empty())
             .ok_or_else(|| format!("`{word}` is not a variable such as `ansible_user=ops`"))?;
-        variables.insert(name, value);
+        variables.insert(name.to_owned(), value.to_owned());
     }
     Ok((name, variables))
 }
@@ -106,26 +108,4 @@ fn assignment(text: &str) -> Option<(String, String)> {
     let value = value.trim().trim_matches(['"', '\'']);
     let name = name.trim();
     (!name.is_empty()).then(|| (name.to_owned(), value.to_owned()))
-}
-
-/// Splits a line at whitespace outside quotes. Returns `None` if a quote is not closed.
-fn shell_words(line: &str) -> Option<Vec<String>> {
-    let mut found = vec![String::new()];
-    let mut quote = None;
-    for c in line.chars() {
-        match (quote, c) {
-            (Some(open), c) if c == open => quote = None,
-            (None, '"' | '\'') => quote = Some(c),
-            (None, c) if c.is_whitespace() => {
-                found.push(String::new());
-                continue;
-            }
-            _ => {}
-        }
-        if let Some(last) = found.last_mut() {
-            last.push(c);
-        }
-    }
-    found.retain(|word| !word.is_empty());
-    quote.is_none().then_some(found)
 }

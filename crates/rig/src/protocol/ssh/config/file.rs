@@ -289,7 +289,7 @@ impl Reader<'_> {
         let path =
             tokens::tilde(word, self.home, self.world).map_err(|reason| place.error(reason))?;
         let mut documents = Vec::new();
-        for path in glob(&position.base.join(path)) {
+        for path in glob(&position.base.join(path)).map_err(|reason| place.error(reason))? {
             self.check_writers(&path)?;
             documents.extend(self.read_at(&path, position)?);
         }
