@@ -23,9 +23,6 @@ use crate::world::World;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-/// The instruction that replaces a resume command which cannot be pasted.
-const REPEAT_ORIGINAL: &str = "repeat your original command";
-
 /// A failure after the last turn must not lead to another roll.
 const FINISHED: &str = "The roll has finished on all hosts, and needs no second run";
 
@@ -114,8 +111,9 @@ pub(crate) async fn run(world: &mut World, arguments: &RollArguments) -> Result<
                 true => next_commands(&finished.run, arguments),
                 false => finished.summary.fold.next().to_vec(),
             };
+            let repeats_original = needs_original(&finished.run, arguments);
             for NextCommand { why, command } in next {
-                if why.contains(REPEAT_ORIGINAL) {
+                if repeats_original {
                     world.say(&format!("{why}."));
                 } else {
                     world.say(&format!("{why}:\n  {command}"));
@@ -168,6 +166,15 @@ fn check_program(masked: &[String]) -> Result<(), CliError> {
     Err(CliError::Usage(message.to_owned()).hint(hint))
 }
 
+/// Returns whether the roll can continue, but only with a command that cannot be shown as it was typed.
+fn needs_original(run: &Run, arguments: &RollArguments) -> bool {
+    let remaining = Remaining::of(run);
+    let shown = run.config.masked_command(&arguments.work.program);
+    !remaining.hosts.is_empty()
+        && remaining.outside_channel.is_empty()
+        && !shown.iter().all(|word| is_pasteable(word))
+}
+
 /// Returns the command that completes an incomplete run, if there is one.
 fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
     let remaining = Remaining::of(run);
@@ -218,8 +225,8 @@ fn next_commands(run: &Run, arguments: &RollArguments) -> Vec<NextCommand> {
         why.push_str(" with reboots");
         added.push_str(" --reboot");
     }
-    if !work.program.iter().all(|word| is_pasteable(word)) {
-        why = format!("{why}, {REPEAT_ORIGINAL} with `{added}`");
+    if needs_original(run, arguments) {
+        why = format!("{why}, repeat your original command with `{added}`");
     }
     let command = run.config.command_line(Suggest::Roll {
         only: &only,

@@ -4,7 +4,7 @@ use configurer::Next;
 use configurer::action::Action;
 use phase::{Context, Failure, HostId};
 
-use crate::host::reboot::reboot;
+use crate::host::reboot::{Request, reboot};
 use crate::run::ClusterDomain;
 use crate::run::failure::explain_action;
 
@@ -31,7 +31,14 @@ pub async fn execute(
 pub async fn follow(cx: &Context<ClusterDomain>, host: HostId, next: Next) -> Result<(), Failure> {
     match next {
         Next::Nothing => Ok(()),
-        Next::Reboot { booted, has_begun } => reboot(cx, host, &booted, has_begun).await,
+        Next::Reboot { booted, has_begun } => {
+            let request = if has_begun {
+                Request::Sent
+            } else {
+                Request::NotSent
+            };
+            reboot(cx, host, &booted, request).await
+        }
     }
 }
 

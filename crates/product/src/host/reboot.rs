@@ -16,13 +16,20 @@ const REBOOT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Timeout for a shutdown inhibitor, as for the lock of a package manager.
 const INHIBITOR_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
+/// Whether a host has already been told to reboot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Request {
+    Sent,
+    NotSent,
+}
+
 /// Reboots a host unless it is already rebooting, and waits for it to come back up. Refuses to
 /// reboot the machine on which launchpad is running.
 pub(crate) async fn reboot(
     cx: &Context<ClusterDomain>,
     id: HostId,
     booted: &Boot,
-    has_begun: bool,
+    state: Request,
 ) -> Result<(), Failure> {
     if matches!(cx.run.host_config(id).connection, Endpoint::Local) {
         let failure = Failure::new("the host needs a reboot, but launchpad is running on it");
@@ -31,7 +38,8 @@ pub(crate) async fn reboot(
     let host = cx.run.host(id)?;
     lock::across_reboot(cx, id, async {
         cx.progress(id, "rebooting");
-        let is_requested = AtomicBool::new(has_begun || request(cx, id, booted).await?);
+        let is_requested =
+            AtomicBool::new(state == Request::Sent || request(cx, id, booted).await?);
         // The connection does not survive the reboot.
         host.close().await;
         let what = "the host to be back after its reboot";

@@ -30,7 +30,7 @@ use crate::baseline;
 use crate::drain::{DrainScope, Node, is_drainable};
 use crate::engine::restart;
 use crate::facts::{EngineState, Health, SwarmState, UnitState};
-use crate::host::reboot::reboot;
+use crate::host::reboot::{Request, reboot};
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
 use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
 use crate::mke::readiness;
@@ -368,7 +368,7 @@ async fn reboot_host(
     if progress::milestone(&cx.run, id).is_none() {
         progress::reach(cx, id, Milestone::Changed, hosts).await;
     }
-    reboot(cx, id, &booted, false).await?;
+    reboot(cx, id, &booted, Request::NotSent).await?;
     progress::reach(cx, id, Milestone::Rebooted, hosts).await;
     roll_aftermath::warn_of_new_major(cx, id, hosts).await;
     match cx.run.roll().command.is_empty() {

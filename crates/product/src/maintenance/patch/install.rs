@@ -15,6 +15,7 @@ use super::work::{Work, some};
 use crate::check_id::CheckId;
 use crate::discovery::gather;
 use crate::facts::{EngineState, Facts};
+use crate::host::reboot::Request;
 use crate::maintenance::roll::Disturbance;
 use crate::run::{ClusterDomain, Run};
 
@@ -210,7 +211,7 @@ pub(super) async fn reboot(
     // If the run is killed now, the next one must not reboot the host for the same reasons.
     tell(&cx.run, id, updates.record_reboot(&signs)).await?;
     results::note_reboot(&cx.run, id, signs.boot());
-    crate::host::reboot::reboot(cx, id, &booted, false).await
+    crate::host::reboot::reboot(cx, id, &booted, Request::NotSent).await
 }
 
 /// Records the reasons that have survived the reboot.
