@@ -715,6 +715,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(speed::patch::run(test)),
     },
     Case {
+        name: "bench/rollouts",
+        about: "how long rollouts take on 4 hosts, beside plain shell lines, and what they wait for",
+        hosts: &["m1", "m2", "m3", "w1"],
+        flavour: Flavour::Debian12,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(speed::rollouts::run(test)),
+    },
+    Case {
         name: "hard/upgrade",
         about: "engines and MKE of a healthy cluster are upgraded, and a lost manager is replaced",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],

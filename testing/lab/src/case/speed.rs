@@ -3,7 +3,9 @@
 
 pub(super) mod ansible;
 pub(super) mod patch;
+mod profile;
 mod program;
+pub(super) mod rollouts;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
