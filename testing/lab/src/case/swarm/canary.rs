@@ -27,7 +27,8 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
         .await
         .context("a breaking patch")?;
     test.check_contains(&text, "the test with one replica");
-    let status = test.expect(&config, &["status"], 1).await?;
+    // One replica still answers, which is a warning.
+    let status = test.expect(&config, &["status"], 0).await?;
     test.check_contains(&status, "`web`");
 
     let repair = [ROLL, &["--sudo", "--", "rm", "-f", "/srv/broken"]].concat();
