@@ -9,7 +9,7 @@
 //! | `installation` | installations of MKE that are partial, removed or running |
 //! | `hosts` | hosts that were not read, engines, disks |
 //! | `foreign_engines` | engines that launchpad cannot manage |
-//! | `other_run` | findings that a live run may have caused |
+//! | `other_run` | what a run that holds the lock explains |
 //!
 //! Checks of a command's own arguments, such as the backup of `restore`, stay with that command.
 //!
@@ -229,8 +229,10 @@ pub(crate) fn findings_among(
     let shown = all.iter().filter(|(row, finding)| !is_hidden(row, finding));
     let mut shown = shown.map(|(_, finding)| finding.clone()).collect();
     // `status` shows what a live run does.
-    if !matches!(reader, Reader::Status) {
-        other_run::discount(hosts, &mut shown);
+    if !matches!(reader, Reader::Status)
+        && let Some(live) = other_run::LiveRun::of(hosts)
+    {
+        live.discount(&mut shown);
     }
     shown
 }

@@ -13,7 +13,6 @@
 //! | `products` | MKE and MSR |
 //! | `etcd`, `license` | alarms, members and size; expiry |
 //! | `services` | services that are dead, or lack replicas |
-//! | `other_run` | what a run that holds the lock explains |
 //! | `updates` | needed reboots, other updaters, the age of the last patch |
 //! | `unknown` | why something is unknown |
 //! | `groups` | how many managers and replicas may fail |
@@ -26,7 +25,6 @@ mod groups;
 mod license;
 mod login;
 mod nodes;
-mod other_run;
 mod problem;
 mod products;
 mod services;
@@ -114,7 +112,7 @@ impl Status {
         let etcd = etcd::check(hosts, &mut problems);
         problems.extend(untested);
         services::check(survey, &mut problems);
-        other_run::check(hosts, &mut problems);
+        problems.name_live_run();
         let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);

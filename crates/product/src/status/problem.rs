@@ -4,8 +4,8 @@ use phase::Finding;
 use phase::phases::Severity;
 use serde::Serialize;
 
-use super::other_run::LiveRun;
 use crate::check_id::CheckId;
+use crate::diagnosis::other_run::LiveRun;
 use crate::run::{Hosts, Run};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -33,7 +33,7 @@ pub struct Problem {
 
 pub(super) struct Problems<'r> {
     run: &'r Run,
-    live: LiveRun,
+    live: Option<LiveRun>,
     all: Vec<Problem>,
 }
 
@@ -59,9 +59,18 @@ impl<'r> Problems<'r> {
         self.add(name, finding);
     }
 
-    /// Adds a new problem that explains those that were found before it.
-    pub(super) fn prepend(&mut self, finding: Finding) {
-        self.push(finding);
+    /// Names the run that holds the lock, ahead of the problems so far, and in the hints of those
+    /// that it can have caused.
+    pub(super) fn name_live_run(&mut self) {
+        let Some(live) = &self.live else { return };
+        for problem in &mut self.all {
+            let is_warning = problem.level == Level::Warning;
+            problem.is_passing |= is_warning && LiveRun::expects_warning(problem.id);
+            if !is_warning || problem.is_passing {
+                problem.hint = live.hint();
+            }
+        }
+        self.push(live.finding(self.run));
         self.all.rotate_right(1);
     }
 
@@ -89,8 +98,9 @@ impl<'r> Problems<'r> {
         if finding.id == CheckId::HostLost.as_str() && name.is_some_and(|name| self.is_lost(name)) {
             return;
         }
+        let explains = |live: &LiveRun| live.explains(name, finding.id);
         let is_passing =
-            finding.id == CheckId::OtherRun.as_str() || self.live.explains(name, finding.id);
+            finding.id == CheckId::OtherRun.as_str() || self.live.as_ref().is_some_and(explains);
         let is_error = finding.severity == Severity::Error && !is_passing;
         let level = if is_error && !self.is_overridden(&finding) {
             Level::Error
@@ -130,10 +140,6 @@ impl<'r> Problems<'r> {
             .iter()
             .filter(|one| one.id == CheckId::HostLost.as_str());
         lost.any(|one| one.hosts.iter().any(|host| host == name))
-    }
-
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Problem> {
-        self.all.iter_mut()
     }
 
     /// Returns whether there is no error so far.
