@@ -61,7 +61,7 @@ fn read_file(
     passphrase: Option<&SecretString>,
 ) -> Result<(SwarmFiles, RaftLog), Flaw> {
     let Some(passphrase) = passphrase else {
-        let read = unzip(file.clone()).and_then(|plain| read_archive(plain, true));
+        let read = unzip(file.clone()).and_then(|plain| read_archive(plain, EndMarker::Required));
         return read.map_err(Flaw::NoArchive);
     };
     if openpgp::is_wrong_passphrase(file.clone(), passphrase) {
@@ -69,7 +69,7 @@ fn read_file(
     }
     let plain = openpgp::decrypt(file.clone(), passphrase).map_err(Flaw::Undecryptable)?;
     let mut plain = Watched::new(plain);
-    let read = unzip(&mut plain).and_then(|plain| read_archive(plain, false));
+    let read = unzip(&mut plain).and_then(|plain| read_archive(plain, EndMarker::Optional));
     // The integrity of a message is known only at its end.
     if plain.error.is_none() {
         let _ = io::copy(&mut plain, &mut io::sink());
@@ -89,8 +89,14 @@ pub(crate) fn unzip<'r>(stream: impl Read + Send + 'r) -> io::Result<Box<dyn Rea
     })
 }
 
-/// `needs_end` requires the end marker, which alone shows that an unencrypted archive is complete.
-fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<(SwarmFiles, RaftLog)> {
+/// Only the end marker shows that an unencrypted archive is complete.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EndMarker {
+    Required,
+    Optional,
+}
+
+fn read_archive(stream: impl Read, end: EndMarker) -> io::Result<(SwarmFiles, RaftLog)> {
     let mut archive = tar::Archive::new(Watched::new(stream));
     let (mut has_content, mut files) = (false, SwarmFiles::default());
     let mut log = RaftLog::default();
@@ -112,7 +118,7 @@ fn read_archive(stream: impl Read, needs_end: bool) -> io::Result<(SwarmFiles, R
     if !has_content {
         return Err(io::Error::other("the decrypted archive is empty"));
     }
-    if needs_end && rest.is_at_end {
+    if end == EndMarker::Required && rest.is_at_end {
         return Err(io::Error::other("the decrypted archive is incomplete"));
     }
     // The checksum of gzip follows the archive.

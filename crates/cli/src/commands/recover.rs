@@ -86,7 +86,7 @@ pub(crate) async fn run(world: &mut World, arguments: &RecoverArguments) -> Resu
                 .iter()
                 .chain([&finished.report.plan]);
             if plans.any(|plan| plan.has(Effect::RestoresMke)) {
-                restore::print_client_bundles(world, &hosts.run.config, true);
+                restore::print_client_bundles(world, &hosts.run.config, restore::Swarm::Same);
             } else if arguments.file.is_some() {
                 world.inform("MKE needs no restore, so `--backup` was not used");
             }

@@ -121,19 +121,30 @@ pub(crate) async fn run(world: &mut World, arguments: &RestoreArguments) -> Resu
         Ending::Planned => outcome::print_plan(world, &finished, &options.print)?,
         Ending::Done | Ending::Partial if job.mke => {
             let swarm = finished.report.hosts.cluster.swarm_id.as_ref();
-            let is_same_swarm = swarm.and_then(Known::get) == backup.swarm();
-            print_client_bundles(world, &finished.run.config, is_same_swarm);
+            let swarm = if swarm.and_then(Known::get) == backup.swarm() {
+                Swarm::Same
+            } else {
+                Swarm::New
+            };
+            print_client_bundles(world, &finished.run.config, swarm);
         }
         _ => {}
     }
     outcome::conclude(world, &finished, &options.print)
 }
 
+/// The swarm in which MKE was restored, compared with that of the backup.
+#[derive(Clone, Copy)]
+pub(super) enum Swarm {
+    Same,
+    New,
+}
+
 /// Says which client bundles have become invalid. In another swarm, MKE gets a new cluster CA.
-pub(super) fn print_client_bundles(world: &mut World, config: &Config, is_same_swarm: bool) {
-    let invalid = match is_same_swarm {
-        true => "Client bundles that were made after the backup are invalid",
-        false => {
+pub(super) fn print_client_bundles(world: &mut World, config: &Config, swarm: Swarm) {
+    let invalid = match swarm {
+        Swarm::Same => "Client bundles that were made after the backup are invalid",
+        Swarm::New => {
             "This is a new swarm: all administrator client bundles are invalid, and so are other \
              users' bundles created after the backup"
         }

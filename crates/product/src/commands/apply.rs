@@ -32,6 +32,7 @@ use crate::msr::back_up_msr::BackUpMsr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::msr::install_msr::InstallMsr;
 use crate::msr::join_msr_replicas::JoinMsrReplicas;
+use crate::msr::pull_msr_images::PullMsrImages;
 use crate::msr::reconfigure_msr::ReconfigureMsr;
 use crate::msr::remove_msr_replicas::{self, RemoveMsrReplicas};
 use crate::msr::repair_msr::RepairMsr;
@@ -175,7 +176,9 @@ fn list(back_up: &BackUpMke, damage: Damage) -> List {
     if damage.restarts == Restarts::First {
         list.extend(upgrades());
     }
-    list.extend(lists::images_and_swarm(true));
+    list.extend(lists::mke_images());
+    list.push((Mke, Box::new(PullMsrImages)));
+    list.extend(lists::cloud_and_swarm());
     list.extend::<List>(vec![
         (Mke, Box::new(ReconfigureMsr)),
         (Mke, Box::new(InstallMkeCertificates)),

@@ -32,7 +32,6 @@ use crate::mke::validate_mke_health::ValidateMkeHealth;
 use crate::mke::validate_mke_nodes::ValidateMkeNodes;
 use crate::mke::wait_for_nodes::WaitForNodes;
 use crate::msr::inspect_msr::InspectMsr;
-use crate::msr::pull_msr_images::PullMsrImages;
 use crate::ports::check_ports::CheckPorts;
 use crate::run::close_connection::CloseConnection;
 use crate::run::connect::Connecting;
@@ -120,20 +119,21 @@ fn restart_engines() -> List {
     ]
 }
 
-/// Provides what MKE needs before its installer runs: images, the cloud provider and a swarm.
-pub(super) fn images_and_swarm(with_msr: bool) -> List {
-    let mut list: List = vec![
+pub(super) fn mke_images() -> List {
+    vec![
         (Mke, Box::new(UploadImages)),
         (Mke, Box::new(AuthenticateDocker)),
         (Mke, Box::new(ListMkeImages)),
         (Mke, Box::new(PullMkeImages)),
-    ];
-    if with_msr {
-        list.push((Mke, Box::new(PullMsrImages)));
-    }
-    list.push((Mke, Box::new(ConfigureCloudProvider)));
-    list.push((Swarm, Box::new(InitSwarm)));
-    list
+    ]
+}
+
+/// Provides what the installer of MKE needs besides images.
+pub(super) fn cloud_and_swarm() -> List {
+    vec![
+        (Mke, Box::new(ConfigureCloudProvider)),
+        (Swarm, Box::new(InitSwarm)),
+    ]
 }
 
 pub(super) fn joins() -> List {

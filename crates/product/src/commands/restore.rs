@@ -18,6 +18,7 @@ use crate::mke::install_mke_certificates::InstallMkeCertificates;
 use crate::msr::back_up_msr::BackUpMsr;
 use crate::msr::inspect_msr::InspectMsr;
 use crate::msr::join_msr_replicas::JoinMsrReplicas;
+use crate::msr::pull_msr_images::PullMsrImages;
 use crate::offline_bundle::validate_bundle::ValidateBundle;
 use crate::recovery::wait_for_services::WaitForServices;
 use crate::recovery::wait_for_workers::WaitForWorkers;
@@ -53,7 +54,11 @@ pub fn restore(
     list.extend(lists::restarts());
     list.push((Swarm, Box::new(swarm.clone())));
     // Nothing is removed until every host has the images.
-    list.extend(lists::images_and_swarm(with_msr));
+    list.extend(lists::mke_images());
+    if with_msr {
+        list.push((Mke, Box::new(PullMsrImages)));
+    }
+    list.extend(lists::cloud_and_swarm());
     list.extend::<List>(vec![
         (Swarm, Box::new(RemoveNodes::Lost)),
         (Swarm, Box::new(WaitForWorkers)),

@@ -72,7 +72,7 @@ pub(crate) async fn restart_if_outdated(
         );
         cx.enforce(id, CheckId::EngineVersion.failure(failure))?;
     }
-    wait_until_ready(cx, id, platform, true).await
+    wait_until_ready(cx, id, platform, Quorum::Expected).await
 }
 
 /// Asks an engine that did not answer again, and waits while it is starting. Returns whether it answers.
@@ -119,20 +119,28 @@ pub(crate) async fn start(
         .map_err(|error| failed_start::explain(explain("cannot start the engine", &error)))
 }
 
-/// Waits for the engine to respond and, if `has_quorum` is set, to rejoin the swarm. Returns the
+/// Whether the swarm can have a quorum once an engine is back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Quorum {
+    Expected,
+    /// Other managers are still down, so the node may be unable to rejoin.
+    Pending,
+}
+
+/// Waits for the engine to respond and, if a quorum is expected, to rejoin the swarm. Returns the
 /// node's swarm membership.
 pub(crate) async fn wait_until_ready(
     cx: &Context<ClusterDomain>,
     id: HostId,
     platform: &dyn Platform,
-    has_quorum: bool,
+    quorum: Quorum,
 ) -> Result<Swarm, Failure> {
     let host = cx.run.host(id)?;
     let what = "the engine to answer";
     cx.wait_until(id, what, Polling::until(START_TIMEOUT), || async {
         let mut facts = Facts::default();
         Ok(match read_membership(host, platform, &mut facts).await {
-            Ok(()) if facts.swarm.state == SwarmState::Pending && has_quorum => {
+            Ok(()) if facts.swarm.state == SwarmState::Pending && quorum == Quorum::Expected => {
                 Polled::NotYet("the node is coming back to its swarm".to_owned())
             }
             Ok(()) => Polled::Done(facts.swarm),

@@ -18,6 +18,7 @@ use crate::baseline;
 use crate::discovery::gather;
 use crate::drain::{DrainScope, is_drainable};
 use crate::engine::configure_mcr::{self, Reader};
+use crate::engine::restart::Quorum;
 use crate::engine::{self, failed_start, refused_setting, turn};
 use crate::facts::{EngineState, Facts, LABEL_DRAINED, SettingsTurn};
 use crate::host::actions::follow;
@@ -181,7 +182,12 @@ impl Upgrade for RestartMcr {
         };
         let is_last = !hosts.facts().any(is_down);
         let platform = hosts[id].facts.platform()?;
-        let swarm = engine::restart::wait_until_ready(cx, id, &*platform, is_last).await?;
+        let quorum = if is_last {
+            Quorum::Expected
+        } else {
+            Quorum::Pending
+        };
+        let swarm = engine::restart::wait_until_ready(cx, id, &*platform, quorum).await?;
         turn::confirm(cx, id, hosts).await?;
         // An engine that comes up with an unexpected role is reported by the second plan's checks.
         match swarm.is_manager && cx.run.is_manager(id) {

@@ -414,7 +414,8 @@ pub(super) async fn wait_until_ready(
     if disturbance == Disturbance::Reboot && facts.engine.unit == UnitState::Disabled {
         restart::start(cx, id, facts).await?;
     }
-    let swarm = restart::wait_until_ready(cx, id, &*facts.platform()?, true).await?;
+    let swarm =
+        restart::wait_until_ready(cx, id, &*facts.platform()?, restart::Quorum::Expected).await?;
     if matches!(swarm.state, SwarmState::Locked | SwarmState::Error) {
         let failure = Failure::new(format!(
             "the swarm of the node is in the state `{}`",

@@ -160,7 +160,8 @@ pub(super) async fn until_ready_again(
         .get()
         .zip(hosts[id].facts.node_id())
         .is_some_and(|(down, node)| down.contains(node));
-    poll(cx, (id, hosts), release, !was_down).await
+    let source = if was_down { Source::Host } else { Source::Mke };
+    poll(cx, (id, hosts), release, source).await
 }
 
 /// Waits until the node of a host is ready.
@@ -183,7 +184,15 @@ pub(crate) async fn until_ready(
     id: HostId,
     hosts: &Hosts,
 ) -> Result<(), Failure> {
-    poll(cx, (id, hosts), None, true).await
+    poll(cx, (id, hosts), None, Source::Mke).await
+}
+
+/// What decides whether a node is ready.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Mke,
+    /// The containers on the host.
+    Host,
 }
 
 /// After an upgrade to `release`, the kubelet must have been replaced, too: the old one still reports the node as ready.
@@ -191,7 +200,7 @@ async fn poll(
     cx: &Context<ClusterDomain>,
     (id, hosts): (HostId, &Hosts),
     release: Option<&str>,
-    asks_mke: bool,
+    source: Source,
 ) -> Result<(), Failure> {
     let facts = &hosts[id].facts;
     let Some(node) = facts.node_id().filter(|_| is_expected(hosts, facts)) else {
@@ -207,7 +216,7 @@ async fn poll(
     };
     let started = Instant::now();
     let problem = || async {
-        if !asks_mke {
+        if source == Source::Host {
             return on_host().await;
         }
         if release.is_some()

@@ -87,7 +87,7 @@ impl HostLocks {
         &self,
         host: &LinuxHost,
         record: &LockRecord,
-        break_lock: bool,
+        held: IfHeld,
     ) -> Result<Answer, Failure> {
         let identity = self.run.cache::<Identity>();
         let process = identity.0.get();
@@ -95,12 +95,12 @@ impl HostLocks {
             record: record.clone(),
             process: process.map(|process| process.id()),
         };
-        let answer = request(host, &ours, break_lock, None).await?;
+        let answer = request(host, &ours, held, None).await?;
         if let Answer::Held { by, .. } = &answer
             && let Some((process, holder)) = process.zip(by.process.as_deref())
             && process.has_ended(holder)
         {
-            return request(host, &ours, break_lock, Some(&by.record.run_id)).await;
+            return request(host, &ours, held, Some(&by.record.run_id)).await;
         }
         Ok(answer)
     }
@@ -146,13 +146,18 @@ impl HostLocks {
 #[async_trait]
 impl LockStore for HostLocks {
     async fn acquire(&self, record: &LockRecord, break_lock: bool) -> Result<Acquired, Failure> {
+        let held = if break_lock {
+            IfHeld::Break
+        } else {
+            IfHeld::Keep
+        };
         let mut undisturbed = true;
         let holders = self.holders();
         if holders.is_empty() {
             return Err(Failure::new("no connected manager can hold the run lock"));
         }
         for (index, (host, last_run)) in holders.iter().enumerate() {
-            let ended = match self.take(host, record, break_lock).await {
+            let ended = match self.take(host, record, held).await {
                 Ok(Answer::Ours { last }) => {
                     undisturbed &= last.as_deref() == Some(last_run.as_deref().unwrap_or("none"));
                     continue;
@@ -262,7 +267,7 @@ pub(crate) async fn across_reboot(
     let locks = HostLocks::new(Arc::clone(&cx.run));
     let polling = Polling::until(RETAKE_TIMEOUT);
     let retaken = cx.wait_until(id, "the run lock after the reboot", polling, || async {
-        Ok(match locks.take(&host, record, false).await {
+        Ok(match locks.take(&host, record, IfHeld::Keep).await {
             Ok(Answer::Ours { .. }) => Polled::Done(()),
             Ok(Answer::Held { by, age }) => Polled::NotYet(held_failure(&by.record, age).message),
             Err(failure) => Polled::failed(failure),
@@ -315,10 +320,17 @@ enum Answer {
     Held { by: StoredRecord, age: Duration },
 }
 
+/// What a request does with the lock of another live run.
+#[derive(Clone, Copy)]
+enum IfHeld {
+    Keep,
+    Break,
+}
+
 async fn request(
     host: &LinuxHost,
     ours: &StoredRecord,
-    break_lock: bool,
+    held: IfHeld,
     ended_run: Option<&str>,
 ) -> Result<Answer, Failure> {
     let record = &ours.record;
@@ -326,7 +338,10 @@ async fn request(
         .map_err(|error| Failure::new("the lock record cannot be written").caused_by(&error))?;
     let command = Command::script(ACQUIRE, Effect::Change)
         .args([text.as_str(), record.run_id.as_str()])
-        .arg(if break_lock { "break" } else { "keep" })
+        .arg(match held {
+            IfHeld::Keep => "keep",
+            IfHeld::Break => "break",
+        })
         .arg(STALE_AFTER.as_secs().to_string())
         .args(ended_run)
         .title("acquire the run lock")

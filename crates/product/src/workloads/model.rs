@@ -237,12 +237,11 @@ impl Workload {
         self.slots.values().flat_map(|slot| &slot.exits)
     }
 
-    /// Returns a workload without replicas.
-    pub(crate) fn new(name: String, kind: Kind, is_vendor: bool) -> Self {
+    /// Returns a workload of the operator, without replicas.
+    pub(crate) fn new(name: String, kind: Kind) -> Self {
         let mut new = Self {
             name,
             kind,
-            is_vendor,
             ..Self::default()
         };
         new.revisions = new.hash().into_iter().cloned().collect();

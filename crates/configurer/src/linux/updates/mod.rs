@@ -91,6 +91,15 @@ pub enum EnginePolicy {
     Newest,
 }
 
+/// How a refresh of the index treats a repository that does not answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refresh {
+    /// It exits with [`REFRESH_FAILED`].
+    Strict,
+    /// It continues with the other repositories.
+    Lenient,
+}
+
 /// The commands for the updates of one host in one run.
 #[derive(Debug)]
 pub struct Updates(Download);
@@ -117,9 +126,8 @@ impl Updates {
     }
 
     /// Returns the command that refreshes the index and resolves the updates, for
-    /// [`Self::parse_look`]. If `is_strict`, it exits with [`REFRESH_FAILED`] unless every
-    /// repository answers.
-    pub fn look(&self, policy: EnginePolicy, is_strict: bool) -> Command {
+    /// [`Self::parse_look`].
+    pub fn look(&self, policy: EnginePolicy, refresh: Refresh) -> Command {
         // `-` is the name of no package.
         let none = || "-".to_owned();
         let patterns = match policy {
@@ -129,7 +137,7 @@ impl Updates {
             EnginePolicy::Newest => [none(), none()],
         };
         self.command("look for updates", LOOK, Effect::Read, SLOW)
-            .arg(yes_or_no(is_strict))
+            .arg(yes_or_no(refresh == Refresh::Strict))
             .args(patterns)
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use configurer::download::Origin;
-use configurer::updates::{self, EnginePolicy, Look, UnexpectedAnswer, Updates};
+use configurer::updates::{self, EnginePolicy, Look, Refresh, UnexpectedAnswer, Updates};
 use phase::{Closing, ConcurrencyClass, Context, Failure, HostId, HostState, Observe};
 use rig::Command;
 
@@ -176,15 +176,15 @@ async fn look(
 ) -> Result<(Look, BTreeSet<String>), Failure> {
     let policy = policy(&cx.run, id);
     tell(&cx.run, id, updates.prepare(policy)).await?;
-    let look = |is_strict| {
-        ask(&cx.run, id, updates.look(policy, is_strict), |text| {
+    let look = |refresh| {
+        ask(&cx.run, id, updates.look(policy, refresh), |text| {
             updates.parse_look(text)
         })
     };
-    let looked = match look(true).await {
+    let looked = match look(Refresh::Strict).await {
         Err(failure) if failure.id.as_deref() == Some(CheckId::PackageRefresh.as_str()) => {
             cx.enforce(id, failure)?;
-            look(false).await?
+            look(Refresh::Lenient).await?
         }
         result => result?,
     };

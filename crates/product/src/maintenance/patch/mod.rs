@@ -93,7 +93,7 @@ impl Upgrade for Patch {
             let Some(work) = look::work(&hosts.run, id) else {
                 continue;
             };
-            let why = work.why(turn.interruption.is_some());
+            let why = work.why(turn.interruption);
             let mut changes = changes(id, &work, &why);
             // The workloads of the host are then down for the reboot, and not for the whole install.
             if work.installs_in_service() && !turn.is_drained {

@@ -63,7 +63,7 @@ fn unsupported(run: &Run, id: HostId, system: &str) -> Finding {
 fn own_host(run: &Run, id: HostId, work: &Work) -> Finding {
     let message = format!(
         "the host is not patched, because launchpad runs on it, and {}",
-        work.why(false)
+        work.why(None)
     );
     let hint = format!(
         "pass `--only {}` here, and patch this host with `--only {}` from another machine, for \

@@ -9,6 +9,8 @@ use phase::plan::{PACKAGES, Prediction};
 use serde::{Serialize as _, Serializer};
 use serde_json::json;
 
+use crate::maintenance::agenda::Interruption;
+
 /// The number of packages that a plan names before it only counts the others.
 const NAMED: usize = 3;
 
@@ -79,10 +81,10 @@ impl Work {
     }
 
     /// Returns the reason for the host's steps, which includes those for its reboot.
-    pub(super) fn why(&self, is_unfinished: bool) -> String {
+    pub(super) fn why(&self, interruption: Option<Interruption>) -> String {
         let core = self.inactive_until_reboot();
         let mut reasons = Vec::new();
-        if is_unfinished {
+        if interruption.is_some() {
             reasons.push("an earlier run has not finished here".to_owned());
         }
         match core.len() {
@@ -270,7 +272,7 @@ pub(super) mod tests {
 
         assert!(work.reboots());
         assert_eq!(
-            work.why(false),
+            work.why(None),
             "linux-image-amd64, libc6, dbus need a reboot; /run/reboot-required asks for a reboot"
         );
     }

@@ -96,7 +96,8 @@ impl Ledger {
     /// Returns how long a canary must stay ready. Only a node that has yet to change is known to be as it was.
     fn canary_time(&self, now: &Workload, slot: &Slot) -> Duration {
         let node = NodeId::new(&slot.node);
-        let is_unchanged = self.disruption.is_upcoming(&node, false) && !self.has_change(&node);
+        let is_unchanged =
+            self.disruption.is_upcoming(&node, Interruption::Drain) && !self.has_change(&node);
         let least = if is_unchanged { SETTLE_TIME } else { MIN_PROOF };
         let entry = self.entry(&node, &now.key());
         entry.map_or(least, |entry| entry.probation().max(least))

@@ -38,9 +38,10 @@ pub(crate) enum Outage {
 }
 
 impl PlannedDisruption {
-    /// Returns whether a node has yet to get the change that is being rolled out. Engines are changed before
-    /// MKE, so a node that only awaits its eviction for MKE already has the new engine.
-    pub(super) fn is_upcoming(&self, node: &NodeId, is_eviction: bool) -> bool {
+    /// Returns whether a node has yet to get a change that interrupts it like this. Engines are changed
+    /// before MKE, so a node that only awaits its eviction for MKE already has the new engine.
+    pub(super) fn is_upcoming(&self, node: &NodeId, change: Interruption) -> bool {
+        let is_eviction = change == Interruption::Eviction;
         self.upcoming
             .iter()
             .any(|(one, how)| one == node && (is_eviction || *how != Interruption::Eviction))

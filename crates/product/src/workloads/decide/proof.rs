@@ -74,11 +74,9 @@ impl Ledger {
             return doubts;
         }
         // Failures on a node that has yet to change say nothing about the change.
-        for node_entry in self
-            .nodes
-            .values()
-            .filter(|one| one.has_change || !self.disruption.is_upcoming(one.id(), false))
-        {
+        for node_entry in self.nodes.values().filter(|one| {
+            one.has_change || !self.disruption.is_upcoming(one.id(), Interruption::Drain)
+        }) {
             // While the node has a replica, the ordinary verdict on that one decides.
             let open = node_entry
                 .record
@@ -203,9 +201,7 @@ impl Ledger {
         let is_unchanged = |node: &NodeId| {
             is_other(node)
                 && presence(node) == Presence::InService
-                && self
-                    .disruption
-                    .is_upcoming(node, down.interruption == Interruption::Eviction)
+                && self.disruption.is_upcoming(node, down.interruption)
                 && self
                     .nodes
                     .get(node)

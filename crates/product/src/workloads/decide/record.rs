@@ -235,7 +235,7 @@ impl Entry {
     pub(crate) fn workload(&self) -> Workload {
         Workload {
             desired: self.ready,
-            ..Workload::new(self.name.clone(), self.kind.clone(), false)
+            ..Workload::new(self.name.clone(), self.kind.clone())
         }
     }
 

@@ -67,7 +67,7 @@ pub(super) async fn add(
         }
     }
     for (name, nodes) in places {
-        let workload = Workload::new(name, Kind::Container { was_healthy: true }, false);
+        let workload = Workload::new(name, Kind::Container { was_healthy: true });
         if !workload.is_ignored(&cx.run) {
             forecast.add(
                 Cause::LeftBehind,

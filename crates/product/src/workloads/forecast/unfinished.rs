@@ -122,7 +122,8 @@ pub(super) fn repair_first(hosts: &Hosts, plan: &PlanReport) -> Option<String> {
     let mut steps = plan
         .steps
         .iter()
-        .filter(|step| step.changes_host() && Interruption::of(&step.effects, true).is_some());
+        .filter(|step| step.changes_host())
+        .filter(|step| Interruption::of(&step.effects, step.changes_host()).is_some());
     let first = steps.clone().next()?;
     let failing = BTreeSet::from_iter(
         hosts

@@ -305,12 +305,7 @@ impl Container {
     }
 
     pub(crate) fn key(&self) -> WorkloadKey {
-        Workload::new(
-            self.name.clone(),
-            Kind::Container { was_healthy: true },
-            false,
-        )
-        .key()
+        Workload::new(self.name.clone(), Kind::Container { was_healthy: true }).key()
     }
 
     fn workload(&self, kind: Kind, node_ref: &NodeRef) -> Workload {
@@ -336,7 +331,7 @@ impl Container {
             has_health_check: self.has_health_check(),
             is_starting: self.status.ends_with("(health: starting)"),
             problem: (!is_ready).then(|| self.status.clone()),
-            ..Workload::new(self.name.clone(), kind, false)
+            ..Workload::new(self.name.clone(), kind)
         };
         workload.count_ready();
         workload

@@ -35,7 +35,8 @@ pub(crate) fn workload(pod: &Pod) -> Option<Workload> {
         id: owner.uid.clone(),
         is_add_on: pod.origin() == Origin::AddOn,
         has_claim: pod.has_claim(),
-        ..Workload::new(name(pod, owner), kind(pod, owner), pod.is_vendor())
+        is_vendor: pod.is_vendor(),
+        ..Workload::new(name(pod, owner), kind(pod, owner))
     })
 }
 
@@ -149,7 +150,10 @@ pub(crate) async fn of_node(
 /// Adds workloads whose pods can move to the argument of [`refresh`].
 pub(crate) fn merge<'w>(known: &mut Workloads, more: impl Iterator<Item = &'w Workload>) {
     for one in more.filter(|one| matches!(one.kind, Kind::Pods(_))) {
-        let empty = || Workload::new(one.name.clone(), one.kind.clone(), one.is_vendor);
+        let empty = || Workload {
+            is_vendor: one.is_vendor,
+            ..Workload::new(one.name.clone(), one.kind.clone())
+        };
         let merged = known.entry(one.key()).or_insert_with(empty);
         merged.desired = merged.desired.max(one.desired);
         merged.revisions.extend(one.revisions.iter().cloned());
@@ -269,7 +273,10 @@ async fn list(
     }
     let mut seen = group(run, &pods);
     let current = |(key, before): (&WorkloadKey, &Workload)| {
-        let empty = || Workload::new(before.name.clone(), before.kind.clone(), before.is_vendor);
+        let empty = || Workload {
+            is_vendor: before.is_vendor,
+            ..Workload::new(before.name.clone(), before.kind.clone())
+        };
         (key.clone(), seen.remove(key).unwrap_or_else(empty))
     };
     Ok(known.iter().map(current).collect())
@@ -323,7 +330,7 @@ mod tests {
             owner: None,
             other_hashes: BTreeSet::new(),
         });
-        let mut db = Workload::new("default/db".to_owned(), kind, false);
+        let mut db = Workload::new("default/db".to_owned(), kind);
         db.desired = 1;
         db.slots.insert("serving".to_owned(), Slot::default());
         assert!(!may_lack_pods(&db, 1));
@@ -343,8 +350,7 @@ mod tests {
             owner: None,
             other_hashes: BTreeSet::new(),
         });
-        let controllers =
-            controllers.map(|one| Workload::new(String::new(), Kind::Pods(one), false));
+        let controllers = controllers.map(|one| Workload::new(String::new(), Kind::Pods(one)));
 
         let expected = [
             (

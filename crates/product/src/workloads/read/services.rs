@@ -282,7 +282,8 @@ impl Services {
     ) -> Option<()> {
         let origin = Origin::of(name, serde_json::from_str(image).ok()?);
         let (running, desired) = count.split_once('/')?;
-        let mut service = Workload::new(name.to_owned(), kind, origin.is_vendor());
+        let mut service = Workload::new(name.to_owned(), kind);
+        service.is_vendor = origin.is_vendor();
         service.is_add_on = origin == Origin::AddOn;
         service.desired = desired.parse().ok()?;
         let id = id.get(..SHORT_ID)?;

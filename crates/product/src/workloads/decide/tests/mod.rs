@@ -35,7 +35,7 @@ const HEALTHY: &str = "w1+a, w2+b, w3+c";
 /// The name of the workload is `web`, unless the text begins with `NAME=`.
 fn service(kind: &Kind, spec: &Value, slots: &str) -> Workload {
     let (name, slots) = slots.split_once('=').unwrap_or(("web", slots));
-    let mut service = Workload::new(name.to_owned(), kind.clone(), false);
+    let mut service = Workload::new(name.to_owned(), kind.clone());
     service.spec = Some(Arc::new(
         serde_json::from_value(json!({ "ID": "a", "Spec": spec })).unwrap(),
     ));
