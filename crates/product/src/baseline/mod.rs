@@ -19,15 +19,15 @@ mod network;
 mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use config::Suggest;
 use futures_util::future::join_all;
 use phase::{AnyStep, Context, Failure, Finding, HostId};
-use rig::Command;
 
+pub(crate) use self::runtime::{test_early, test_next};
 use crate::check_id::CheckId;
 use crate::facts::{Facts, LABEL_DRAINED, NodeState};
 use crate::run::{ClusterDomain, Hosts, Run, lock};
@@ -85,9 +85,7 @@ struct Member {
     /// Why a test fails since a change.
     faults: Vec<(CheckId, Failure)>,
     network: network::Peer,
-    /// `None` if the host has no such test. Several turns may ask for it at once, and each would
-    /// remove the image of the others.
-    start_test: Option<Arc<tokio::sync::Mutex<Command>>>,
+    starts: runtime::Starts,
 }
 
 fn with_members<T>(run: &Run, access: impl FnOnce(&mut Members) -> T) -> T {
@@ -122,12 +120,13 @@ impl Baselines {
         }
     }
 
-    /// Stores what works on the host, before its first change.
+    /// Precedes each change of the host. Before the first one, stores what works there.
     pub(crate) async fn record(
         &mut self,
         cx: &Context<ClusterDomain>,
         hosts: &Hosts,
     ) -> Result<(), Failure> {
+        with_member(&cx.run, self.host, |member| member.starts.note_change());
         if std::mem::replace(&mut self.is_recorded, true) {
             return Ok(());
         }
@@ -185,11 +184,7 @@ impl Member {
                 .collect(),
             faults: Vec::new(),
             network: network::Peer::of(hosts, facts),
-            start_test: facts
-                .platform()
-                .ok()
-                .and_then(|it| it.test_container_start())
-                .map(|command| Arc::new(command.into())),
+            starts: runtime::Starts::of(facts),
         })
     }
 }

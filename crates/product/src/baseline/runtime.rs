@@ -2,19 +2,30 @@
 //!
 //! A host that returns from its drain empty, or whose tasks kept running, would otherwise pass with
 //! a broken runtime, bridge, ulimit or log driver.
+//!
+//! The test is the slowest guard of a turn that restarts nothing, so it also runs [early](test_early),
+//! beside other waits. Only a success counts there. After anything else, the turn tests as usual.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use configurer::container_start::{self, Start};
+use futures_util::future::join;
 use phase::{Context, Failure, HostId, Polled, Polling};
+use rig::Command;
 use tokio::time::Instant;
 
 use super::{Baselines, Test, with_member};
 use crate::check_id::CheckId;
+use crate::facts::Facts;
 use crate::run::failure::explain;
 use crate::run::{ClusterDomain, Hosts, Run};
+use crate::workloads::wait::downtime;
 use crate::workloads::wait::state::State;
+
+/// The value of the label.
+const WORKS: &str = "true";
 
 /// How long a failure must last. An engine answers before all its parts have started.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -22,6 +33,79 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const LOG_SERVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Runtime;
+
+/// What the run knows about the start of containers on a host.
+pub(super) struct Starts {
+    /// `None` if the host has no such test. Several turns may ask for it at once, and each would
+    /// remove the image of the others.
+    command: Option<Arc<tokio::sync::Mutex<Command>>>,
+    /// Whether the host has passed during the turn before its own.
+    has_passed_before: bool,
+    /// Whether it has passed since its last change.
+    has_passed_after: bool,
+}
+
+impl Starts {
+    pub(super) fn of(facts: &Facts) -> Self {
+        let platform = facts.platform().ok();
+        let command = platform.and_then(|platform| platform.test_container_start());
+        Self {
+            command: command.map(|command| Arc::new(command.into())),
+            has_passed_before: false,
+            has_passed_after: false,
+        }
+    }
+
+    pub(super) fn note_change(&mut self) {
+        self.has_passed_after = false;
+    }
+}
+
+/// The result of [`test_early`].
+#[must_use]
+pub(crate) struct EarlyTest {
+    host: HostId,
+    has_passed: bool,
+}
+
+impl EarlyTest {
+    /// Lets the result confirm the change. The engine must not have restarted since the test began.
+    pub(crate) fn accept(self, run: &Run) {
+        with_member(run, self.host, |it| {
+            it.starts.has_passed_after = self.has_passed
+        });
+    }
+}
+
+/// Tests a host whose change has ended, and the host that is next.
+pub(crate) async fn test_early(run: &Run, host: HostId) -> EarlyTest {
+    let is_due = with_member(run, host, |member| {
+        // The manager repeats a step after a lost connection.
+        member.starts.note_change();
+        member.records.contains_key(Runtime.label())
+    });
+    let own = async { is_due == Some(true) && passes(run, host).await };
+    let (has_passed, ()) = join(own, test_next(run)).await;
+    EarlyTest { host, has_passed }
+}
+
+/// Tests the host that is next, unless a drain or a hook precedes its change. Those may stop its log
+/// server, which would then be missing from the test after the change.
+pub(crate) async fn test_next(run: &Run) {
+    let Some(host) = downtime::next_if_undrained(run) else {
+        return;
+    };
+    let is_due = with_member(run, host, |it| {
+        it.is_ready && !it.is_changing && !it.starts.has_passed_before
+    });
+    let has_hooks = !run.host_config(host).hooks.maintenance.before.is_empty();
+    if is_due == Some(true) && !has_hooks && passes(run, host).await {
+        // Its own turn may have begun meanwhile, and a later one must not use this result.
+        with_member(run, host, |it| {
+            it.starts.has_passed_before = !it.is_changing
+        });
+    }
+}
 
 #[async_trait]
 impl Test for Runtime {
@@ -44,11 +128,17 @@ impl Test for Runtime {
         hosts: &Hosts,
         earlier: Option<String>,
     ) -> Option<String> {
+        let has_passed = with_member(&cx.run, turn.host, |member| {
+            std::mem::take(&mut member.starts.has_passed_before)
+        });
         if earlier.is_some() || !hosts[turn.host].facts.engine_runs() {
             return earlier;
         }
+        if has_passed == Some(true) {
+            return Some(WORKS.to_owned());
+        }
         match test(&cx.run, turn.host).await? {
-            Ok(Start::Works) => Some("true".to_owned()),
+            Ok(Start::Works) => Some(WORKS.to_owned()),
             // For example, the engine runs only signed images.
             Ok(Start::Fails(_) | Start::LacksLogServer(_)) => None,
             // The change may be the repair of a host that hangs.
@@ -68,6 +158,12 @@ impl Test for Runtime {
         _: &str,
         timeout: Duration,
     ) -> Result<(), Failure> {
+        let has_passed = with_member(&cx.run, host, |member| {
+            std::mem::take(&mut member.starts.has_passed_after)
+        });
+        if has_passed == Some(true) {
+            return Ok(());
+        }
         let start = Instant::now();
         let poll = || async {
             Ok(match test(&cx.run, host).await {
@@ -102,9 +198,13 @@ impl Test for Runtime {
     }
 }
 
+async fn passes(run: &Run, host: HostId) -> bool {
+    matches!(test(run, host).await, Some(Ok(Start::Works)))
+}
+
 /// Returns `None` if the host has no such test.
 async fn test(run: &Run, host: HostId) -> Option<Result<Start, Failure>> {
-    let command = with_member(run, host, |member| member.start_test.clone())??;
+    let command = with_member(run, host, |member| member.starts.command.clone())??;
     let command = command.lock().await;
     let output = run.host(host).ok()?.run(command.clone()).await;
     let output = output.map_err(|error| explain("cannot test whether containers start", &error));

@@ -22,10 +22,9 @@ use crate::engine::restart::Quorum;
 use crate::engine::{self, failed_start, refused_setting, turn};
 use crate::facts::{EngineState, Facts, LABEL_DRAINED, SettingsTurn};
 use crate::host::actions::follow;
-use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_replica};
+use crate::maintenance::rolling_upgrade::{NodeStep, Upgrade, wait_for_managers, wait_for_replica};
 use crate::run::failure::explain_or;
 use crate::run::{ClusterDomain, Hosts};
-use crate::swarm::health;
 
 const RETURN_IF_RESTORED: Cleanup =
     Cleanup::Restore("return the node to service, if the engine runs with its previous settings");
@@ -191,7 +190,7 @@ impl Upgrade for RestartMcr {
         turn::confirm(cx, id, hosts).await?;
         // An engine that comes up with an unexpected role is reported by the second plan's checks.
         match swarm.is_manager && cx.run.is_manager(id) {
-            true if is_last => health::gate(cx, id, hosts).await,
+            true if is_last => wait_for_managers(cx, id, hosts).await,
             true => Ok(()),
             false => wait_for_replica(cx, id, hosts).await,
         }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use config::{Role, Suggest};
 use configurer::Boot;
+use futures_util::future::join;
 use phase::failure::FailedCommand;
 use phase::step::REQUESTED;
 use phase::{
@@ -32,7 +33,9 @@ use crate::engine::restart;
 use crate::facts::{EngineState, Health, SwarmState, UnitState};
 use crate::host::reboot::{Request, reboot};
 use crate::maintenance::roll_aftermath::{self, Shutdowns};
-use crate::maintenance::rolling_upgrade::{NodeStep, REPORT, Upgrade, wait_for_replica};
+use crate::maintenance::rolling_upgrade::{
+    NodeStep, REPORT, Upgrade, wait_for_managers, wait_for_replica,
+};
 use crate::mke::readiness;
 use crate::msr;
 use crate::run::failure::{StdoutTail, explain_briefly, last_lines};
@@ -425,8 +428,12 @@ pub(super) async fn wait_until_ready(
     }
     if swarm.is_manager {
         return match disturbance {
-            Disturbance::Command => health::gate_with_delay(cx, id, hosts).await,
-            Disturbance::Reboot => health::gate(cx, id, hosts).await,
+            // The command may still restart the engine, so this host is tested after the gate.
+            Disturbance::Command => {
+                let gate = health::gate_with_delay(cx, id, hosts);
+                join(gate, baseline::test_next(&cx.run)).await.0
+            }
+            Disturbance::Reboot => wait_for_managers(cx, id, hosts).await,
             Disturbance::None => health::gate_once(cx, id, hosts).await,
         };
     }

@@ -7,6 +7,7 @@ use std::{fmt, iter};
 
 use async_trait::async_trait;
 use config::Role;
+use futures_util::future::join;
 use phase::event::AVAILABILITY;
 use phase::plan::{Edit, Prediction};
 use phase::{
@@ -15,7 +16,7 @@ use phase::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use crate::baseline::is_broken;
+use crate::baseline::{is_broken, test_early};
 use crate::discovery::emit_fact;
 use crate::drain::{DrainScope, Node, RETURN, RETURN_HINT};
 use crate::engine::restart;
@@ -26,6 +27,7 @@ use crate::maintenance::hooks::{self, Hooks, Side};
 use crate::mke::readiness;
 use crate::msr;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Job, Run};
+use crate::swarm::health;
 use crate::swarm::node_changes::chosen_availability;
 use crate::workloads::wait::start_containers;
 
@@ -287,6 +289,18 @@ async fn undo_drain(
 ) -> Result<bool, Failure> {
     Node::of(id, hosts)?.undo_drain(cx, id, hosts).await?;
     hooks::undo(cx, id, hosts).await.map(|_| true)
+}
+
+/// Waits for all managers after the engine of one has restarted, and tests that host meanwhile.
+pub(super) async fn wait_for_managers(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let (healthy, test) = join(health::gate(cx, id, hosts), test_early(&cx.run, id)).await;
+    healthy?;
+    test.accept(&cx.run);
+    Ok(())
 }
 
 /// Waits for the MSR replica of a host whose engine was restarted, if it has one.

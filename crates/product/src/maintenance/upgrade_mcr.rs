@@ -21,10 +21,9 @@ use crate::engine::{self, download_packages, install_mcr, turn};
 use crate::facts::{Facts, LABEL_DRAINED};
 use crate::host::actions::execute;
 use crate::maintenance::rolling_upgrade::{
-    NodeStep, REVERT, REVERT_AND_RETURN, Upgrade, wait_for_replica,
+    NodeStep, REVERT, REVERT_AND_RETURN, Upgrade, wait_for_managers, wait_for_replica,
 };
 use crate::run::{ClusterDomain, Hosts};
-use crate::swarm::health;
 
 pub struct UpgradeMcr;
 
@@ -165,7 +164,7 @@ impl Upgrade for UpgradeMcr {
         hosts[id].notes.before_upgrade.clear();
         turn::confirm(cx, id, hosts).await?;
         match swarm.is_manager {
-            true => health::gate(cx, id, hosts).await,
+            true => wait_for_managers(cx, id, hosts).await,
             false => wait_for_replica(cx, id, hosts).await,
         }
     }

@@ -1,5 +1,6 @@
 //! Tests that a change which keeps containers from starting stops at the first host, even an empty one.
 
+use super::patch::updated;
 use crate::site::kind::Kind;
 use crate::site::{Site, assert_has};
 
@@ -46,6 +47,71 @@ async fn a_command_that_breaks_the_runtime_of_undrained_managers_reaches_only_on
         intact += usize::from(status.await == 0);
     }
     assert_eq!(intact, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_host_of_a_patch_is_tested_twice_and_first_during_the_turn_before() {
+    let site = Site::installed_as(Kind::Debian13, HOSTS, &[], &[]).await;
+    site.fleet.offer_update("tzdata", "");
+
+    let trace = site.run(&["patch", "--yes"], None).await.unwrap();
+
+    let order = trace.events().filter_map(|event| {
+        let host = event["host"].as_str()?;
+        match event["command"].as_str()? {
+            "test the start of a container" => Some(format!("test {host}")),
+            "start the install" => Some(format!("install {host}")),
+            "look for an earlier command or install" => Some(format!("admit {host}")),
+            _ => None,
+        }
+    });
+    assert_eq!(
+        order.collect::<Vec<_>>().join(", "),
+        "admit m1, test m1, install m1, test m1, test w1, admit w1, install w1, test w1, test w2, \
+         admit w2, install w2, test w2"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_update_that_breaks_the_runtime_of_a_later_host_stops_there() {
+    let site = Site::installed_as(Kind::Debian13, HOSTS, &[], &[]).await;
+    let script = "touch /root/updated; [ $(hostname) != w1 ] || rm -f /usr/bin/runc /usr/sbin/runc";
+    site.fleet.offer_update("tzdata", script);
+
+    let ran = site.expect("patch --yes", 1).await;
+
+    assert_has(&ran.stderr, "w1: the host cannot start containers");
+    assert_eq!(updated(&site), ["m1", "w1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_success_before_a_late_restart_of_the_engine_confirms_nothing() {
+    let site = Site::installed_as(Kind::Debian13, &["m1", "m2", "m3"], &[], &[]).await;
+    let harm = "sleep 3; rm -f /usr/bin/runc /usr/sbin/runc; systemctl restart docker";
+    let script = format!(
+        "touch /root/updated; systemctl restart docker
+         setsid sh -c '{harm}' >/dev/null 2>&1 </dev/null &"
+    );
+    site.fleet.offer_update("tzdata", &script);
+
+    let ran = site.expect("patch --yes", 1).await;
+
+    assert_has(&ran.stderr, "the host cannot start containers");
+    assert_eq!(updated(&site).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hooks_may_keep_containers_from_starting_during_the_turn() {
+    let mut site = Site::installed_as(Kind::Debian13, HOSTS, &[], &[]).await;
+    site.hosts.insert(
+        "w1",
+        "hooks: {maintenance: {before: [sudo mv /usr/sbin/runc /srv], after: [sudo mv /srv/runc /usr/sbin]}}",
+    );
+    site.fleet.offer_update("tzdata", "touch /root/updated");
+
+    site.expect("patch --yes", 0).await;
+
+    assert_eq!(updated(&site), HOSTS);
 }
 
 #[tokio::test(start_paused = true)]

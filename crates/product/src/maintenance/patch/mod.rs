@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use config::Role;
+use futures_util::future::join;
 use phase::plan::Prediction;
 use phase::{Context, Disruption, Effect, Failure, HostId, Plan, Scope, Step, StepKind};
 use serde::Serialize;
@@ -41,6 +42,7 @@ use super::agenda::Need;
 use super::agenda::progress::{self, Milestone};
 use super::roll::{self, Disturbance, Roll};
 use super::rolling_upgrade::{NodeStep, Upgrade};
+use crate::baseline;
 use crate::drain::DrainScope;
 use crate::facts::Node;
 use crate::run::{Cluster, ClusterDomain, Hosts, Run};
@@ -143,26 +145,44 @@ impl Upgrade for Patch {
         task: &Task,
         hosts: &mut Hosts,
     ) -> Result<(), Failure> {
-        let ready = async {
-            let disturbance = match task {
-                // The host may need its reboot to work again.
-                Task::Install(work) if work.reboots() => return Ok(()),
-                Task::Install(work) => {
-                    match install::disturbance(cx, id, &hosts[id].facts, work).await? {
-                        Some(disturbance) => disturbance,
-                        None => return Ok(()),
-                    }
-                }
-                Task::Reboot => Disturbance::Reboot,
-            };
-            roll::wait_until_ready(cx, id, disturbance, hosts).await?;
-            if matches!(task, Task::Reboot) {
-                install::check_reboot(cx, id, &hosts[id].facts).await?;
-            }
-            Ok(())
+        let ready = match task {
+            // The host may need its reboot to work again.
+            Task::Install(work) if work.reboots() => Ok(()),
+            Task::Install(work) => Box::pin(wait_after_install(cx, id, work, hosts)).await,
+            Task::Reboot => Box::pin(wait_after_reboot(cx, id, hosts)).await,
         };
-        Box::pin(ready).await.map_err(Failure::stopping_run)
+        ready.map_err(Failure::stopping_run)
     }
+}
+
+async fn wait_after_install(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    work: &Work,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    let ready = async {
+        let disturbance = install::disturbance(cx, id, &hosts[id].facts, work).await?;
+        if let Some(disturbance) = disturbance {
+            roll::wait_until_ready(cx, id, disturbance, hosts).await?;
+        }
+        Ok::<_, Failure>(disturbance)
+    };
+    // Most updates leave the engine alone, so the test need not wait for that answer.
+    let (disturbance, test) = join(ready, baseline::test_early(&cx.run, id)).await;
+    if disturbance? == Some(Disturbance::None) {
+        test.accept(&cx.run);
+    }
+    Ok(())
+}
+
+async fn wait_after_reboot(
+    cx: &Context<ClusterDomain>,
+    id: HostId,
+    hosts: &mut Hosts,
+) -> Result<(), Failure> {
+    roll::wait_until_ready(cx, id, Disturbance::Reboot, hosts).await?;
+    install::check_reboot(cx, id, &hosts[id].facts).await
 }
 
 fn changes(id: HostId, work: &Arc<Work>, why: &str) -> Vec<Step<NodeStep<Task>>> {

@@ -127,6 +127,16 @@ pub(crate) fn note_end_of_change(run: &Run, host: HostId) {
     state.session().changes_ended.insert(host, Instant::now());
 }
 
+/// Returns the host whose turn is next according to the plan, unless that turn has a drain.
+pub(crate) fn next_if_undrained(run: &Run) -> Option<HostId> {
+    let state = run.cache::<State>();
+    let (node, interruption) = state.ledger().disruption().upcoming.first()?.clone();
+    if interruption.evicts_pods() {
+        return None;
+    }
+    state.host_of(&node)
+}
+
 /// Returns whether the change of a host may repair what the other hosts would wait for.
 pub(crate) fn goes_first(hosts: &Hosts, host: HostId) -> bool {
     let state = hosts.run.cache::<State>();
