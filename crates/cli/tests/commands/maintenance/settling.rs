@@ -76,3 +76,28 @@ async fn the_tasks_of_a_manager_settle_during_its_gate() {
     let added = with_tasks.saturating_sub(without_tasks);
     assert!(added < Duration::from_secs(3), "{added:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_new_tasks_of_a_worker_settle_while_its_kubelet_is_awaited() {
+    let site = Site::installed(&["m1", "w1"], &[]).await;
+    let service = "docker service create --name agent --mode global busybox sleep 86400";
+    site.on("m1", service).await;
+    crate::site::settle().await;
+
+    let words = ["roll", "--yes", "--reboot", "--only", "w1"];
+    let trace = site.run(&words, None).await.unwrap();
+
+    let time = |event: serde_json::Value| event["at_ms"].as_u64().unwrap();
+    let mut events = trace.events();
+    let returned = events.rfind(|event| event["step"]["change"] == "return");
+    let mut events = trace.events();
+    let ended = events.rfind(|event| event["event"] == "step-finished");
+    let mut events = trace
+        .events()
+        .skip_while(|event| Some(event) != returned.as_ref());
+    let released = events.find(|event| event["command"] == "list the containers");
+    let [returned, released, ended] = [returned, released, ended].map(|it| time(it.unwrap()));
+    assert!(released - returned > 3000, "{returned} to {released}");
+    assert!(ended - released < 4000, "{released} to {ended}");
+    assert!(ended - returned >= 5000, "{returned} to {ended}");
+}

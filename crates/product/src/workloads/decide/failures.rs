@@ -35,11 +35,11 @@ impl Ledger {
             let baseline = self.baseline(now, node);
             baseline.mark_already_down(now);
             let away = Vec::from_iter(away.iter().filter_map(|node_ref| now.node_name(node_ref)));
-            let uptimes = self
-                .sightings
-                .entry(scope)
-                .or_default()
-                .update(now, &away, time);
+            let uptimes =
+                self.sightings
+                    .entry(scope)
+                    .or_default()
+                    .update(now, &away, &mut self.starts, time);
             self.survivors.credit(now, time);
             // Only the swarm ends a replica whose health check fails.
             if now.kind.is_local() && !baseline.may_finish {

@@ -14,10 +14,10 @@
 //!    judges begin to watch the nodes that replicas move to, and may close their entries.
 //! 4. **Before its change:** `begin_change`, which forgets the failures of a different change, then
 //!    `mark_changed`. `record_new` adds the containers that have appeared since the admission.
-//! 5. **After its change:** `spare_tasks` if some have survived, `note_survivors` if all have, then
-//!    `bring_back`. Failures on the node count only from the next `observe`. Each poll then calls
-//!    `prepare_wait` and `judge`. If the wait times out, `mark_down` keeps an entry open, and
-//!    `accept_down` closes it.
+//! 5. **After its change:** `spare_tasks` if some have survived, `note_survivors` if all have,
+//!    `note_starts` for new ones, then `bring_back`. Failures on the node count only from the next
+//!    `observe`. Each poll then calls `prepare_wait` and `judge`. If the wait times out,
+//!    `mark_down` keeps an entry open, and `accept_down` closes it.
 //! 6. **After its turn, also a failed one:** `release`.
 //! 7. **At the end of the run:** `judge_at_end`, then `reopen_unproven` if it was interrupted.
 //!
@@ -91,6 +91,8 @@ pub(crate) struct Ledger {
     pub(super) baselines: BTreeMap<Scope, Option<Baseline>>,
     pub(super) sightings: BTreeMap<Scope, Sightings>,
     pub(super) survivors: Survivors,
+    /// When the tasks became ready that have started while their node was away, by their ids.
+    pub(super) starts: BTreeMap<String, Instant>,
 }
 
 /// The record of one node, and what this run has seen there.

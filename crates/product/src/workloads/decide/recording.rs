@@ -1,6 +1,6 @@
 //! Follows the downtime of a node, and adds what it stops to the record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 
@@ -212,6 +212,12 @@ impl Ledger {
         change_ended: Instant,
     ) {
         self.survivors.add(node, tasks, change_ended);
+    }
+
+    /// Notes since when some new tasks have been ready, so that their settle time includes the waits of
+    /// their node for managers and kubelets.
+    pub(crate) fn note_starts(&mut self, starts: BTreeMap<String, Instant>) {
+        self.starts.extend(starts);
     }
 
     /// Returns the node whose tasks have survived a change last, and when they will have settled.

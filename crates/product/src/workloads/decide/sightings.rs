@@ -25,12 +25,14 @@ struct Sighting {
 
 impl Sightings {
     /// Sets the uptimes, and completes the exits. What is reported of the nodes that are `away` is stale.
+    /// An attempt in `starts` was ready before this observation, and is removed from there.
     ///
     /// Returns the attempts that have ended, each with the longest time for which it was ready.
     pub(super) fn update(
         &mut self,
         now: &mut Workload,
         away: &[&str],
+        starts: &mut BTreeMap<String, Instant>,
         time: Instant,
     ) -> BTreeMap<String, Duration> {
         let is_service = now.is_service();
@@ -65,6 +67,12 @@ impl Sightings {
                     ready_since: None,
                     longest_uptime: None,
                 });
+            if slot.ready.is_some()
+                && let Some(start) = starts.remove(attempt)
+            {
+                sighting.first_seen = sighting.first_seen.min(start);
+                sighting.ready_since = Some(start);
+            }
             sighting.ready_since = slot.ready.as_ref().and(sighting.ready_since.or(Some(time)));
             let uptime = sighting.ready_since.map(|since| time - since);
             sighting.longest_uptime = sighting.longest_uptime.max(uptime);

@@ -343,6 +343,12 @@ impl Container {
         parse_age(&Vec::from_iter(text.split(' ')))
     }
 
+    /// Returns for how long it has been ready. The engine does not show that for a health check.
+    pub(crate) fn ready_for(&self) -> Option<Duration> {
+        let is_known = self.state() == State::Ready && !self.has_health_check();
+        self.age().filter(|_| is_known)
+    }
+
     fn has_health_check(&self) -> bool {
         self.status.contains("health")
     }

@@ -1,7 +1,7 @@
 //! Accompanies the steps that take a node down: admits them, records what they stop, and waits for
 //! it after the last one. It sees only their effects, so no phase can omit it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -503,10 +503,30 @@ impl Downtime {
             if self.has_kept_its_tasks(view) {
                 state.ledger().note_survivors(id, &self.tasks, change_ended);
             }
+            state.ledger().note_starts(self.starts(view));
             // Only the next observation counts the failures on the node.
             return None;
         }
         Some(state.ledger().prepare_wait(id, own, view))
+    }
+
+    /// Returns when the tasks that the change has brought up became ready. The engine measures their ages
+    /// with its own clock.
+    fn starts(&self, view: &View<'_>) -> BTreeMap<String, Instant> {
+        // Without a drain or a restart, a new task may be older than the change.
+        if self.request.interruption == Interruption::Command {
+            return BTreeMap::new();
+        }
+        let start = |container: &Container| {
+            let task = container.task().filter(|id| !self.tasks.contains(*id))?;
+            let start = Instant::now().checked_sub(container.ready_for()?)?;
+            Some((task.to_owned(), start))
+        };
+        let local = view.nodes.get(&self.request.id).into_iter();
+        local
+            .flat_map(|one| &one.containers)
+            .filter_map(start)
+            .collect()
     }
 
     fn has_kept_its_tasks(&self, view: &View<'_>) -> bool {
