@@ -35,7 +35,6 @@ mod reset;
 mod runner;
 mod secrets;
 mod shortage;
-mod speed;
 mod state;
 mod swarm;
 mod thirty;
@@ -679,51 +678,6 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(thirty::run(test)),
     },
     Case {
-        name: "bench/speed",
-        about: "how long runs take on 30 hosts, beside those of `OTHER_LAUNCHPAD`",
-        hosts: THIRTY,
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(speed::thirty(test)),
-    },
-    Case {
-        name: "bench/speed-fresh",
-        about: "how long an install, later runs and a reset take on 4 hosts, beside those of `OTHER_LAUNCHPAD`",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(speed::four(test)),
-    },
-    Case {
-        name: "bench/ansible",
-        about: "how long `kind: swarm` takes on 4 hosts, beside Ansible with `community.docker`",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Debian12,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(speed::ansible::run(test)),
-    },
-    Case {
-        name: "bench/patch",
-        about: "how long `patch` takes on 4 hosts, beside Ansible, and beside apt alone",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Debian12,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(speed::patch::run(test)),
-    },
-    Case {
-        name: "bench/rollouts",
-        about: "how long rollouts take on 4 hosts, beside plain shell lines, and what they wait for",
-        hosts: &["m1", "m2", "m3", "w1"],
-        flavour: Flavour::Debian12,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(speed::rollouts::run(test)),
-    },
-    Case {
         name: "hard/upgrade",
         about: "engines and MKE of a healthy cluster are upgraded, and a lost manager is replaced",
         hosts: &["m1", "m2", "m3", "w1", "w2", "w3", "w4"],
@@ -1041,13 +995,9 @@ const HARD: &str = "hard/";
 /// The name prefixes of the slow test cases that need no hosts with rpm.
 const WITHOUT_RPM: [&str; 3] = ["hard/state-", "hard/patch-real", "hard/upkeep"];
 
-/// The name prefix of benchmarks. They check nothing, and run only on request.
-const BENCH: &str = "bench/";
-
 /// Returns the named test cases, or the CI set if `names` is empty. `hard` selects all hard ones.
 pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {
-    let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
-    let (hard, usual): (Vec<_>, Vec<_>) = checks.partition(|case| case.is_hard());
+    let (hard, usual): (Vec<_>, Vec<_>) = CASES.iter().partition(|case| case.is_hard());
     if names.is_empty() {
         return Ok(usual);
     }
@@ -1140,8 +1090,7 @@ mod tests {
 
     #[test]
     fn every_case_has_a_fault_and_every_fault_a_case() {
-        let checking = all_cases().filter(|case| !case.name.starts_with(BENCH));
-        for case in checking {
+        for case in all_cases() {
             let has_fault = all_faults().any(|fault| fault.case == case.name);
             assert!(has_fault, "no fault for {}", case.name);
         }
@@ -1162,8 +1111,7 @@ mod tests {
 
         assert!(names(&[]).iter().all(|name| !name.contains('/')));
         assert!(names(&["hard"]).iter().all(|name| name.starts_with(HARD)));
-        let checks = CASES.iter().filter(|case| !case.name.starts_with(BENCH));
-        assert_eq!(names(&[]).len() + names(&["hard"]).len(), checks.count());
+        assert_eq!(names(&[]).len() + names(&["hard"]).len(), CASES.len());
         assert_eq!(names(&["again", "hard/frozen"]), ["again", "hard/frozen"]);
     }
 

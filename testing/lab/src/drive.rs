@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 use clap::{Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::bench;
 use crate::cache::remove;
 use crate::case::{self, Outcome};
 use crate::client;
@@ -72,6 +73,8 @@ enum Command {
         #[arg(long)]
         keep: bool,
     },
+    /// Time the commands on hosts with workloads, beside plain shell lines, Ansible and the Go Launchpad
+    Bench(bench::Options),
     /// Plant faults and make sure that the test cases see them
     Faults {
         /// Faults; all if none is named
@@ -195,6 +198,16 @@ pub(crate) async fn run(arguments: Arguments, progress: Progress) -> Result<Exit
                 demo::say_how_to_continue(&paths, lab.dir());
             }
             status
+        }
+        Command::Bench(options) => {
+            let launchpad = options.launchpad.clone();
+            let launchpad = launchpad.unwrap_or_else(|| paths.launchpad());
+            let work = async {
+                let (lab, _dir) = fresh(&paths, &options.systems(), progress, false).await?;
+                bench::run(lab, &options, &launchpad).await
+            };
+            until_signal(&paths, progress, work, After::Remove).await?;
+            Ok(ExitCode::SUCCESS)
         }
         Command::Faults { faults, launchpad } => {
             let faults = case::select_faults(&faults)?;

@@ -8,6 +8,7 @@
 //! | `case` | test cases, with assertions on the hosts and the faults that must make them fail |
 //! | `recordings` | runs the commands of `testing/conformance`, and compares or records the answers |
 //! | `client` | client tests: third-party tools against a running fleet |
+//! | `bench` | `./dev lab bench`: times the commands beside other tools |
 //! | `demo` | `./dev demo --real`: installs a swarm, and reboots it under load |
 //! | `drive` | the subcommands of this binary |
 
@@ -16,6 +17,7 @@
     reason = "a driver for developers: its output is its report"
 )]
 
+mod bench;
 mod cache;
 mod case;
 mod client;
