@@ -11,7 +11,7 @@ use crate::enforcement::{Verdict, verdict};
 use crate::erased::{AnyPhase, AnyStep};
 use crate::failure::Failure;
 use crate::hosts::{HostState, Hosts};
-use crate::plan::{Plan, PlanReport, PlannedStep, Prediction, Resize, SkippedPhase, differences};
+use crate::plan::{Plan, PlanReport, PlannedStep, Predictions, Resize, SkippedPhase, differences};
 use crate::rollout::{Rollout, Scope};
 use crate::roster::{HostId, Roster};
 use crate::safety;
@@ -43,6 +43,7 @@ pub(crate) fn fold_to_end<D: Domain>(
         start: observed,
         all: observed.clone(),
         values: BTreeMap::new(),
+        last_shown: Predictions::default(),
         refusal: None,
         unmet: BTreeMap::new(),
         is_needed: false,
@@ -121,6 +122,8 @@ struct Folding<'a, D: Domain> {
     all: Hosts<D>,
     /// Host states cached as JSON, because each step's output state is the next step's input.
     values: BTreeMap<HostId, (Arc<HostState<D>>, Value)>,
+    /// The predictions of the last step for which [`crate::Phase::shows`] has returned any.
+    last_shown: Predictions,
     /// The failure for the first unsafe step. Later steps are not reported, because their checks
     /// assume that this step has run.
     refusal: Option<Failure>,
@@ -149,6 +152,9 @@ impl<D: Domain> Folding<'_, D> {
         let after = value(hosts, step.host);
         let mut planned = describe(phase.id(), self.roster, step);
         planned.predicts = predictions(step, &before, &after);
+        if !step.change.shows.is_empty() {
+            planned.predicts = self.shared(planned.predicts);
+        }
         if let Some(state) = hosts.states.get(&step.host) {
             self.values.insert(step.host, (Arc::clone(state), after));
         }
@@ -166,6 +172,15 @@ impl<D: Domain> Folding<'_, D> {
         }
         self.is_needed |= step.disruption > Disruption::None && !step.is_incidental;
         planned
+    }
+
+    /// Returns the previous list instead if it is equal. Most hosts of a large cluster get the same
+    /// updates.
+    fn shared(&mut self, predictions: Predictions) -> Predictions {
+        if predictions != self.last_shown {
+            self.last_shown = predictions;
+        }
+        self.last_shown.clone()
     }
 
     /// Returns a failure if a rollout needs to change healthy hosts, but hosts that are down and
@@ -262,10 +277,10 @@ pub(crate) fn value<D: Domain>(hosts: &Hosts<D>, host: HostId) -> Value {
 }
 
 /// Returns the predictions of a step, given the state of its host before and after the step.
-pub(crate) fn predictions(step: &AnyStep, before: &Value, after: &Value) -> Vec<Prediction> {
+pub(crate) fn predictions(step: &AnyStep, before: &Value, after: &Value) -> Predictions {
     let mut predicts = differences(before, after);
     predicts.extend(step.change.shows.iter().cloned());
-    predicts
+    predicts.into()
 }
 
 /// Returns the serialisable form of a step, without predictions or outage.
@@ -282,7 +297,7 @@ pub(crate) fn describe(phase: &str, roster: &Roster, step: &AnyStep) -> PlannedS
         also: names(&step.also),
         updates: names(&step.updates),
         change: step.change.value.clone(),
-        predicts: Vec::new(),
+        predicts: Predictions::default(),
         edits: step.change.edits.clone(),
         values: Vec::new(),
         losses: step.losses.clone(),

@@ -1,6 +1,8 @@
 //! Plans: the steps of each phase, with their hosts, reasons and disruption levels.
 
 use std::collections::BTreeSet;
+use std::ops::Deref;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -129,7 +131,7 @@ pub struct PlannedStep {
     /// The typed change of the phase.
     pub change: serde_json::Value,
     /// The predicted changes to facts.
-    pub predicts: Vec<Prediction>,
+    pub predicts: Predictions,
     /// The values that the step writes or executes. Not serialised: a former secret on a host can
     /// only be guessed at, so old values stay out of events and saved plans.
     #[serde(skip)]
@@ -237,6 +239,33 @@ pub struct Prediction {
     pub from: serde_json::Value,
     /// The value after the step, or [`KNOWN_AFTER_APPLY`] if it cannot be predicted.
     pub to: serde_json::Value,
+}
+
+/// The predictions of a step. Cheap to clone.
+///
+/// A step of `patch` lists hundreds of versions, and a run holds several copies of its plan.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "Vec<Prediction>")]
+pub struct Predictions(Arc<[Prediction]>);
+
+impl From<Vec<Prediction>> for Predictions {
+    fn from(predictions: Vec<Prediction>) -> Self {
+        Self(predictions.into())
+    }
+}
+
+impl Deref for Predictions {
+    type Target = [Prediction];
+
+    fn deref(&self) -> &[Prediction] {
+        &self.0
+    }
+}
+
+impl Serialize for Predictions {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter())
+    }
 }
 
 /// A value that a step writes or executes, for a reviewer. Secrets are masked.

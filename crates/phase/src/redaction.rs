@@ -96,11 +96,16 @@ impl Redaction {
                 }
             }
         }
-        for prediction in &mut step.predicts {
+        let mut predictions = step.predicts.to_vec();
+        for prediction in &mut predictions {
             for fact in [&mut prediction.from, &mut prediction.to] {
                 hide_hashes(fact);
                 self.value(fact);
             }
+        }
+        // A list without secrets stays shared with the other copies of the plan.
+        if predictions != *step.predicts {
+            step.predicts = predictions.into();
         }
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use phase::event::SETTINGS_REVERTED;
-use phase::plan::{KNOWN_AFTER_APPLY, Prediction};
+use phase::plan::{KNOWN_AFTER_APPLY, Prediction, Predictions};
 use phase::{Effect, Envelope, Event, LossKind, PlanReport, PlannedStep, StepKind};
 use serde_json::Value;
 
@@ -477,7 +477,7 @@ impl History {
             self.restored_backup = step.change["backup"].as_str().map(str::to_owned);
         }
         let mut kept = without_change(step);
-        kept.predicts = versions_of(step);
+        kept.predicts = versions_of(step).into();
         // Mark the version as unknown until the result is confirmed: the step may fail, and events
         // from earlier releases do not record the new version.
         let components = step.predicts.iter();
@@ -564,7 +564,7 @@ impl History {
         }
         // The step succeeded, so its predictions were verified as postconditions.
         let hosts: Vec<String> = disturbed(&work.step).map(str::to_owned).collect();
-        for prediction in predicted {
+        for prediction in predicted.iter() {
             let Some(component) = predicted_component(&prediction.fact) else {
                 continue;
             };
@@ -700,7 +700,7 @@ pub(crate) fn disturbed(step: &PlannedStep) -> impl Iterator<Item = &str> {
 fn without_change(step: &PlannedStep) -> PlannedStep {
     PlannedStep {
         change: step.change.as_str().map_or(Value::Null, Value::from),
-        predicts: Vec::new(),
+        predicts: Predictions::default(),
         effects: recorded_effects(step),
         ..step.clone()
     }
