@@ -16,7 +16,8 @@ use crate::ids::HostId;
 /// The processes of MKE, by host and container.
 #[derive(Debug, Default)]
 pub(crate) struct Actors {
-    pub(crate) all: BTreeMap<(HostId, String), Actor>,
+    /// Boxed, because an actor is large, and about half of the slots of the map are unused.
+    pub(crate) all: BTreeMap<(HostId, String), Box<Actor>>,
     /// Whether new processes keep their inputs, which a checkpoint needs.
     pub(crate) keep_history: bool,
 }

@@ -98,7 +98,7 @@ fn copy_faults(faults: &Faults) -> Faults {
 
 fn copy_engines(engines: &Engines) -> Option<Engines> {
     let actors = engines.actors.all.iter();
-    let actors = actors.map(|(key, actor)| Some((key.clone(), copy_actor(actor)?)));
+    let actors = actors.map(|(key, actor)| Some((key.clone(), Box::new(copy_actor(actor)?))));
     Some(Engines {
         epoch: engines.epoch,
         registries: engines.registries.clone(),

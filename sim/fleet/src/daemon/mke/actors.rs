@@ -124,7 +124,7 @@ pub(crate) fn launch(world: &mut World, host: HostId, id: &str, is_msr: bool, no
         .engines
         .actors
         .all
-        .insert((host, id.to_owned()), actor);
+        .insert((host, id.to_owned()), Box::new(actor));
     due(world, host, id, run, now + times::START);
 }
 

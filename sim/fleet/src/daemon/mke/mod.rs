@@ -177,7 +177,13 @@ fn is_upgraded_in_phases(world: &World, host: HostId) -> bool {
     })
 }
 
-fn go_on(world: &mut World, key: (HostId, String), mut actor: Actor, next: Next, now: Duration) {
+fn go_on(
+    world: &mut World,
+    key: (HostId, String),
+    mut actor: Box<Actor>,
+    next: Next,
+    now: Duration,
+) {
     let (host, id) = key.clone();
     let run = actor.run;
     let operation = actor.operation;
