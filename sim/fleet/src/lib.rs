@@ -14,6 +14,7 @@
 //!
 //! | module | holds |
 //! |---|---|
+//! | [`name_map`] | a compact map from names to values |
 //! | [`files`] | file trees |
 //! | [`date`], [`pattern`], [`posix`] | date formats, glob patterns and POSIX regular expressions |
 //! | [`packages`] | installed and available packages |
@@ -72,6 +73,7 @@ pub mod inject;
 pub mod launch;
 pub mod listener;
 pub mod logon;
+pub mod name_map;
 pub mod nested;
 pub mod network;
 pub mod open;

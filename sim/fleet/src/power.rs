@@ -1,11 +1,10 @@
 //! Powering hosts off and on.
 
-use std::collections::BTreeMap;
-
 use crate::files::{Credentials, Follow, Kind};
 use crate::handle::Fleet;
 use crate::host::{Init, Power};
 use crate::ids::HostId;
+use crate::name_map::NameMap;
 
 impl Fleet {
     /// Cuts the power of a host, killing all processes without a clean shutdown.
@@ -30,7 +29,7 @@ impl Fleet {
             let fresh = host.fresh.clone();
             fresh.visit("/run", &mut |path, node| {
                 let kind = match &node.kind {
-                    Kind::Directory(_) => Kind::Directory(BTreeMap::new()),
+                    Kind::Directory(_) => Kind::Directory(NameMap::default()),
                     other => other.clone(),
                 };
                 // Parent directories are visited first. Existing entries are kept.

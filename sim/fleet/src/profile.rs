@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::files::{Content, Credentials, DEVICES, Files, Follow, Kind, Live, Mount};
+use crate::name_map::NameMap;
 use crate::packages::{Installed, Package, Packages, Paths};
 use crate::systemd::{Active, Load, Systemd, Unit, UnitState};
 pub use release::{Family, names};
@@ -229,7 +230,7 @@ impl<'a> Reader<'a> {
                 };
                 let path = words.next()?;
                 let kind = match kind {
-                    "d" => Kind::Directory(BTreeMap::new()),
+                    "d" => Kind::Directory(NameMap::default()),
                     "t" => Kind::File(Content::from(text)),
                     _ => Kind::File(Content::Large {
                         size,

@@ -1,13 +1,13 @@
 //! Write operations. They check permissions, free space and read-only mounts.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::node::{SEARCH, WRITE};
 use super::{Content, Credentials, Device, Errno, Files, Follow, Kind, Node};
+use crate::name_map::NameMap;
 
-type Children = BTreeMap<Arc<str>, Arc<Node>>;
+type Children = NameMap<Arc<Node>>;
 
 impl Files {
     /// Replaces the content of a file, or creates the file with `mode`.
@@ -118,7 +118,7 @@ impl Files {
         self.next_inode += 1;
         let parent = self.node_mut(directory)?;
         parent.modified = now;
-        children_of(parent)?.insert(Arc::from(name), Arc::new(node));
+        children_of(parent)?.insert(name, Arc::new(node));
         Ok(())
     }
 
@@ -136,7 +136,7 @@ impl Files {
     ) -> Result<(), Errno> {
         let trimmed = path.trim_end_matches('/');
         let path = if trimmed.is_empty() { "/" } else { trimmed };
-        self.make_node(path, Kind::Directory(BTreeMap::new()), mode, who, now)
+        self.make_node(path, Kind::Directory(NameMap::default()), mode, who, now)
     }
 
     /// Creates a directory and any missing parents, like `mkdir -p`.
@@ -321,7 +321,7 @@ impl Files {
         self.move_names(&full_from, &full_to);
         let parent = self.node_mut(directory)?;
         parent.modified = now;
-        children_of(parent)?.insert(Arc::from(name), node);
+        children_of(parent)?.insert(name, node);
         Ok(())
     }
 

@@ -71,7 +71,7 @@ impl Files {
     pub(crate) fn place(&mut self, full: &str, node: Arc<Node>) -> Result<(), Errno> {
         let (directory, name) = super::split(full);
         let parent = self.node_mut(directory)?;
-        children_of(parent)?.insert(Arc::from(name), node);
+        children_of(parent)?.insert(name, node);
         Ok(())
     }
 

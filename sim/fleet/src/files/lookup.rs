@@ -175,7 +175,7 @@ impl Files {
         if !node.allows(who, READ) {
             return Err(Errno::Access);
         }
-        Ok(children.keys().map(|name| name.to_string()).collect())
+        Ok(children.keys().map(str::to_owned).collect())
     }
 
     /// Calls `visit` for each path at which the trees differ, with the nodes of `self` and `other`.
@@ -211,14 +211,14 @@ fn compare_below<'a>(
     if (one.mode, one.uid, one.gid) != (other.mode, other.uid, other.gid) {
         visit(path, Some(one), Some(other));
     }
-    for (name, node) in mine {
+    for (name, node) in mine.iter() {
         let path = format!("{path}/{name}");
         match theirs.get(name) {
             Some(theirs) => compare_below(&path, node, theirs, visit),
             None => visit(&path, Some(node), None),
         }
     }
-    for (name, node) in theirs {
+    for (name, node) in theirs.iter() {
         if !mine.contains_key(name) {
             visit(&format!("{path}/{name}"), None, Some(node));
         }
@@ -227,7 +227,7 @@ fn compare_below<'a>(
 
 fn visit_below(path: &str, node: &Node, visit: &mut dyn FnMut(&str, &Node)) {
     if let Kind::Directory(children) = &node.kind {
-        for (name, child) in children {
+        for (name, child) in children.iter() {
             let path = format!("{path}/{name}");
             visit(&path, child);
             visit_below(&path, child, visit);

@@ -1,10 +1,10 @@
 //! File system nodes: their types, metadata and permissions.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Content, Credentials};
+use crate::name_map::NameMap;
 
 /// A device file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub(crate) const DEVICES: [(&str, Device); 9] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
     /// A directory.
-    Directory(BTreeMap<Arc<str>, Arc<Node>>),
+    Directory(NameMap<Arc<Node>>),
     /// A regular file.
     File(Content),
     /// A symbolic link.
@@ -126,7 +126,7 @@ impl Node {
             modified,
             inode,
             names: 1,
-            kind: Kind::Directory(BTreeMap::new()),
+            kind: Kind::Directory(NameMap::default()),
         }
     }
 

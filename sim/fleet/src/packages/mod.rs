@@ -10,6 +10,8 @@ pub mod version;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::name_map::NameMap;
+
 pub use offer::{Index, Metadata, Repository, Signature};
 pub use solve::{Broken, Plan, Recommended, Request, Unavailable, plan_install, plan_remove};
 
@@ -299,7 +301,7 @@ pub struct Holder {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Packages {
     /// The package database, including removed packages. Hosts share identical entries.
-    pub installed: Arc<BTreeMap<String, Arc<Installed>>>,
+    pub installed: Arc<NameMap<Arc<Installed>>>,
     /// The indexes that `apt-get update` has fetched.
     pub indexes: Arc<Vec<Index>>,
     /// Indexes fetched into non-default directories (`Dir::State::lists`).

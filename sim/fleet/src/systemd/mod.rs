@@ -8,6 +8,8 @@ mod unit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::name_map::NameMap;
+
 pub use journal::{Entry, Journal};
 pub use state::{Active, UnitState};
 pub use unit::split_words;
@@ -26,7 +28,7 @@ pub const DIRECTORIES: [&str; 3] = [
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Systemd {
     /// Units as they were last read.
-    pub read: Arc<BTreeMap<String, Arc<Unit>>>,
+    pub read: Arc<NameMap<Arc<Unit>>>,
     /// The runtime state of each unit that has been started.
     pub states: Arc<BTreeMap<String, UnitState>>,
     /// The units of the base system, with their initial state.
@@ -60,7 +62,7 @@ impl Systemd {
 
     /// Reads all units again (`daemon-reload`).
     pub fn reload(&mut self, files: &Files) {
-        let names: Vec<String> = self.read.keys().cloned().collect();
+        let names: Vec<String> = self.read.keys().map(str::to_owned).collect();
         let read = Arc::make_mut(&mut self.read);
         for name in names {
             let unit = Unit::read(files, &name);
@@ -112,10 +114,11 @@ impl Systemd {
             .iter()
             .map(|(name, (_, state))| (name.clone(), state.clone()));
         self.states = Arc::new(states.collect());
-        let read = base
-            .iter()
-            .map(|(name, (unit, _))| (name.clone(), Arc::clone(unit)));
-        self.read = Arc::new(read.collect());
+        let mut read = NameMap::default();
+        for (name, (unit, _)) in base.iter() {
+            read.insert(name.as_str(), Arc::clone(unit));
+        }
+        self.read = Arc::new(read);
     }
 
     pub(crate) fn add_base(&mut self, unit: Unit, state: UnitState) {

@@ -112,7 +112,7 @@ fn configure_host(
         });
     };
     fleet.host(host, |host| {
-        let names: Vec<String> = host.packages.installed.keys().cloned().collect();
+        let names: Vec<String> = host.packages.installed.keys().map(str::to_owned).collect();
         for name in names {
             host.packages.forget(&name);
         }

@@ -50,7 +50,7 @@ pub(super) fn apt_cache(invocation: &mut Invocation) -> BoxFuture<'_, u8> {
                     .iter()
                     .flat_map(|index| index.packages.iter());
                 let offered = offered.map(|package| package.name.clone());
-                let mut names: Vec<String> = packages.installed.keys().cloned().collect();
+                let mut names: Vec<String> = packages.installed.keys().map(str::to_owned).collect();
                 names.extend(offered);
                 names.sort();
                 names.dedup();

@@ -205,7 +205,13 @@ const VERBS: &[&str] = &[
 
 /// Expands glob patterns to the names of matching loaded units. Other names are kept.
 pub(crate) fn expand(invocation: &Invocation, names: &[String]) -> Vec<String> {
-    let known = invocation.host(|host| host.systemd.read.keys().cloned().collect::<Vec<_>>());
+    let known = invocation.host(|host| {
+        host.systemd
+            .read
+            .keys()
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    });
     let mut all = Vec::new();
     for name in names {
         if name.contains(['*', '?', '[']) {
