@@ -8,6 +8,7 @@ use configurer::download::Origin;
 use configurer::updates::{self, EnginePolicy, Look, Refresh, UnexpectedAnswer, Updates};
 use phase::{Closing, ConcurrencyClass, Context, Failure, HostId, HostState, Observe};
 use rig::Command;
+use tokio::sync::Semaphore;
 
 use super::work::Work;
 use crate::check_id::CheckId;
@@ -21,6 +22,15 @@ pub(crate) struct LookForUpdates;
 
 /// Removes the private index and the packages.
 pub(crate) struct RemoveUpdates;
+
+/// Limits the removals that run at once, each of which holds a long script and its buffers.
+struct Removals(Semaphore);
+
+impl Default for Removals {
+    fn default() -> Self {
+        Self(Semaphore::new(128))
+    }
+}
 
 /// What a host has answered.
 #[derive(Clone)]
@@ -215,6 +225,8 @@ impl Closing<ClusterDomain> for RemoveUpdates {
         if answer(&cx.run, id).is_none() {
             return Ok(());
         }
+        let removals = cx.run.cache::<Removals>();
+        let _permit = removals.0.acquire().await;
         tell(&cx.run, id, updates(&cx.run, &host.facts)?.remove()).await
     }
 }
