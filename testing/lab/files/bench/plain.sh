@@ -85,7 +85,7 @@ collect_logs() { everywhere 'docker info; docker ps --all; journalctl --unit doc
 send() { scp -F ssh_config payload "$1:/tmp/payload"; }
 upload() { at_once "$HOSTS" send; }
 
-fetch() { scp -F ssh_config "$1:/usr/bin/dockerd" "download-$1"; }
+fetch() { scp -F ssh_config "$1:/usr/bin/docker" "download-$1"; }
 download() { at_once "$HOSTS" fetch; }
 
 refresh() { everywhere "$APT update"; }

@@ -81,7 +81,7 @@ pub(super) const LIFE: &[Work] = &[
     Work::new("upload", "upload --all payload /tmp/payload")
         .plain("upload")
         .proof("test -s /tmp/payload"),
-    Work::new("download", "download --all /usr/bin/dockerd downloads").plain("download"),
+    Work::new("download", "download --all /usr/bin/docker downloads").plain("download"),
     Work::new("support-bundle", "support-bundle --out support.tar.gz").plain("collect_logs"),
     Work::new("client-config", "client-config")
         .only_for(Kind::Mke)
