@@ -8,10 +8,12 @@
 //! | change | the steps of the phase: `before` hooks, an early install, the canary and the drain, the change itself |
 //! | [confirm](Turn::confirm) | the mounts, the network and the start of a container |
 //! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; unpin |
-//! | [conclude](Turn::conclude) | after the `after` hooks: no other service has died |
+//! | [conclude](Turn::conclude) | after the `after` hooks: containers still start; no other service has died |
 //!
 //! The guards see only the effects of steps, so no phase can omit one. The phase manager checks
 //! the quorums before each step, and each phase waits for its own engine and managers.
+
+use std::time::Duration;
 
 use async_trait::async_trait;
 use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, StepKind, Target};
@@ -29,6 +31,9 @@ use crate::workloads::wait::downtime::{self, Subject, interrupts};
 use crate::workloads::wait::{all_workers, conclusion};
 
 type Cx = Context<ClusterDomain>;
+
+/// A turn that has waited this long after its change repeats the test of a container start.
+const OUTDATED_TEST: Duration = Duration::from_secs(3);
 
 /// The guards of one turn. Those that do not apply to its steps are `None`.
 pub(crate) struct Turn {
@@ -146,11 +151,16 @@ impl Turn {
         Ok(())
     }
 
-    async fn conclude(&self, cx: &Cx, since: Instant) -> Result<(), Failure> {
-        match &self.outage {
-            Some(outage) => Box::pin(bystanders::check(cx, &outage.subject, since)).await,
-            None => Ok(()),
+    /// `since` is the end of the last step.
+    async fn conclude(&self, cx: &Cx, since: Instant, hosts: &Hosts) -> Result<(), Failure> {
+        let Some(Outage { subject, .. }) = &self.outage else {
+            return Ok(());
+        };
+        // Tasks that have only kept running while they settled say nothing about new containers.
+        if subject.may_keep_tasks() && since.elapsed() >= OUTDATED_TEST {
+            Box::pin(baseline::repeat_start(cx, [subject.host], hosts)).await?;
         }
+        Box::pin(bystanders::check(cx, subject, since)).await
     }
 }
 
@@ -181,7 +191,7 @@ impl Admission<ClusterDomain> for Turn {
         }
         self.give_back(cx, step, hosts).await?;
         if self.left.all == 0 {
-            self.conclude(cx, ended).await?;
+            self.conclude(cx, ended, hosts).await?;
         }
         Ok(())
     }
@@ -207,8 +217,8 @@ impl StepsLeft {
     }
 }
 
-/// Looks at the workloads once more, and completes the turns that earlier runs have left
-/// unfinished, after all steps have succeeded.
+/// After all steps have succeeded, checks the workloads and the changed hosts again, and completes
+/// the turns that earlier runs have left unfinished.
 pub(crate) async fn finish(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
     Box::pin(baseline::finish(cx, hosts)).await?;
     let settled = Box::pin(conclusion::settle(cx)).await;
@@ -217,7 +227,8 @@ pub(crate) async fn finish(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
         Box::pin(bystanders::check_after(cx, host, leader, Instant::now())).await?;
     }
     Box::pin(stops::resume(cx, hosts, |_| true)).await?;
-    Box::pin(pins::finish(cx, hosts)).await
+    Box::pin(pins::finish(cx, hosts)).await?;
+    Box::pin(baseline::repeat_start(cx, hosts.run.ids(), hosts)).await
 }
 
 /// Gives back, stores and reports what the turns of a run have left, however it has ended.

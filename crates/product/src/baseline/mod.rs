@@ -27,7 +27,7 @@ use config::Suggest;
 use futures_util::future::join_all;
 use phase::{AnyStep, Context, Failure, Finding, HostId};
 
-pub(crate) use self::runtime::{test_early, test_next};
+pub(crate) use self::runtime::{repeat as repeat_start, test_early, test_next};
 use crate::check_id::CheckId;
 use crate::facts::{Facts, LABEL_DRAINED, NodeState};
 use crate::run::{ClusterDomain, Hosts, Run, lock};

@@ -5,18 +5,19 @@
 //!
 //! The test is the slowest guard of a turn that restarts nothing, so it also runs [early](test_early),
 //! beside other waits. Only a success counts there. After anything else, the turn tests as usual.
+//! An update may also finish its work in the background, so the test is [repeated](repeat) later.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use configurer::container_start::{self, Start};
-use futures_util::future::join;
+use futures_util::future::{join, join_all};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 use tokio::time::Instant;
 
-use super::{Baselines, Test, with_member};
+use super::{Baselines, Test, confirm, store, with_member};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::failure::explain;
@@ -43,6 +44,8 @@ pub(super) struct Starts {
     has_passed_before: bool,
     /// Whether it has passed since its last change.
     has_passed_after: bool,
+    /// Whether the test has confirmed a turn of this run.
+    is_confirmed: bool,
 }
 
 impl Starts {
@@ -53,11 +56,13 @@ impl Starts {
             command: command.map(|command| Arc::new(command.into())),
             has_passed_before: false,
             has_passed_after: false,
+            is_confirmed: false,
         }
     }
 
     pub(super) fn note_change(&mut self) {
         self.has_passed_after = false;
+        self.is_confirmed = false;
     }
 }
 
@@ -105,6 +110,28 @@ pub(crate) async fn test_next(run: &Run) {
             it.starts.has_passed_before = !it.is_changing
         });
     }
+}
+
+/// Tests those of `changed` again that have passed in their turn. A host that fails gets its label
+/// back, so that later runs inherit the fault.
+pub(crate) async fn repeat(
+    cx: &Context<ClusterDomain>,
+    changed: impl IntoIterator<Item = HostId>,
+    hosts: &Hosts,
+) -> Result<(), Failure> {
+    let repeat = |host| async move {
+        // A host that does not answer, or lacks its log server, has not refuted its earlier result.
+        if with_member(&cx.run, host, |it| it.starts.is_confirmed) != Some(true)
+            || !matches!(test(&cx.run, host).await, Some(Ok(Start::Fails(_))))
+        {
+            return Ok(());
+        }
+        let label = [(Runtime.label(), Some(WORKS.to_owned()))];
+        store(cx, host, hosts, label.into()).await?;
+        confirm(cx, host, hosts).await
+    };
+    let results = join_all(changed.into_iter().map(repeat).collect::<Vec<_>>()).await;
+    results.into_iter().collect()
 }
 
 #[async_trait]
@@ -161,9 +188,21 @@ impl Test for Runtime {
         let has_passed = with_member(&cx.run, host, |member| {
             std::mem::take(&mut member.starts.has_passed_after)
         });
-        if has_passed == Some(true) {
-            return Ok(());
+        if has_passed != Some(true) {
+            self.wait_for_start(cx, host, timeout).await?;
         }
+        with_member(&cx.run, host, |it| it.starts.is_confirmed = it.is_changing);
+        Ok(())
+    }
+}
+
+impl Runtime {
+    async fn wait_for_start(
+        &self,
+        cx: &Context<ClusterDomain>,
+        host: HostId,
+        timeout: Duration,
+    ) -> Result<(), Failure> {
         let start = Instant::now();
         let poll = || async {
             Ok(match test(&cx.run, host).await {

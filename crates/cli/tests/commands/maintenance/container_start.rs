@@ -50,7 +50,7 @@ async fn a_command_that_breaks_the_runtime_of_undrained_managers_reaches_only_on
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_host_of_a_patch_is_tested_twice_and_first_during_the_turn_before() {
+async fn each_host_of_a_patch_is_first_tested_during_the_turn_before() {
     let site = Site::installed_as(Kind::Debian13, HOSTS, &[], &[]).await;
     site.fleet.offer_update("tzdata", "");
 
@@ -68,7 +68,7 @@ async fn each_host_of_a_patch_is_tested_twice_and_first_during_the_turn_before()
     assert_eq!(
         order.collect::<Vec<_>>().join(", "),
         "admit m1, test m1, install m1, test m1, test w1, admit w1, install w1, test w1, test w2, \
-         admit w2, install w2, test w2"
+         admit w2, install w2, test w2, test m1, test w1, test w2"
     );
 }
 
@@ -98,6 +98,33 @@ async fn a_success_before_a_late_restart_of_the_engine_confirms_nothing() {
 
     assert_has(&ran.stderr, "the host cannot start containers");
     assert_eq!(updated(&site).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_runtime_that_breaks_while_the_tasks_settle_fails_this_run_and_the_next() {
+    for (host, reached) in [("m1", &HOSTS[..1]), ("w2", HOSTS)] {
+        let site = Site::installed_as(Kind::Debian13, HOSTS, &[], &[]).await;
+        let service = "docker service create --name agent --mode global busybox sleep 86400";
+        site.on("m1", service).await;
+        crate::site::settle().await;
+        let script = format!(
+            "touch /root/updated
+             [ $(hostname) != {host} ] ||
+                 setsid sh -c 'sleep 4; mv /usr/sbin/runc /srv' >/dev/null 2>&1 </dev/null &"
+        );
+        site.fleet.offer_update("tzdata", &script);
+
+        let ran = site.expect("patch --yes", 1).await;
+
+        assert_has(
+            &ran.stderr,
+            &format!("{host}: the host cannot start containers"),
+        );
+        assert_eq!(updated(&site), reached);
+        site.expect("patch --yes", 1).await;
+        site.on(host, "mv /srv/runc /usr/sbin").await;
+        site.expect("patch --yes", 0).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -78,6 +78,11 @@ impl Subject {
         })
     }
 
+    /// Returns whether the turn has neither a drain nor a planned restart of the engine.
+    pub(crate) fn may_keep_tasks(&self) -> bool {
+        self.interruption == Interruption::Command
+    }
+
     /// Returns the manager that lists the services during the downtime. There is none if the node
     /// goes down without them, which the admission has warned of.
     pub(crate) fn manager(&self, run: &Run) -> Option<HostId> {
