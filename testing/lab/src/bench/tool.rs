@@ -144,7 +144,7 @@ impl Tools {
         writeln!(
             settings,
             "Host *\nUser {USER}\nIdentityFile {}\nIdentitiesOnly yes\nUserKnownHostsFile {}\n\
-             BatchMode yes\nConnectTimeout 5",
+             StrictHostKeyChecking accept-new\nBatchMode yes\nConnectTimeout 5",
             lab.key().display(),
             lab.dir().join("known_hosts").display()
         )?;
