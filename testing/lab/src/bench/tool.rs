@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use serde_json::json;
 
 use super::ansible::Ansible;
 use super::scene::Cluster;
@@ -98,6 +99,9 @@ impl Tools {
             }
             (Tool::Go, _) => {
                 let go = self.go.as_ref().context("there is no Go Launchpad")?;
+                // It makes no backup, and the installer refuses an upgrade without one.
+                let flags = json!(["--force-recent-backup", "--force-minimums"]);
+                let config = config.with("/spec/mke/upgradeFlags", flags);
                 self.launch(go, &command, &config).await
             }
             (Tool::Plain, _) => time(self.plain_lines(lab, cluster)?.arg(command)).await,
