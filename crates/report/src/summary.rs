@@ -160,7 +160,7 @@ fn last_line(fold: &Fold, ended: &Ended) -> Line {
     let so_far = match done {
         0 if fold.counts.changes == 0 => "nothing was changed".to_owned(),
         // The first step failed or was interrupted.
-        0 => "no step was completed".to_owned(),
+        0 => "no step was completed, but hosts may have changed".to_owned(),
         done => format!(
             "{done} of {} done",
             count(fold.steps_planned().max(done), "step")
