@@ -305,7 +305,7 @@ impl Trial {
         let broken_before = broken().len();
         let mut ran = series.run(&words, None).await?;
         // A replica can use up the timeout of a repaired host on one that is still broken.
-        if ran.printed.contains("have not returned after")
+        if ran.printed.contains("have not returned within")
             && (1..broken_before).contains(&broken().len())
         {
             ran = series.repeat(&ran, &words).await?;

@@ -292,10 +292,10 @@ async fn with_the_skip_only_the_first_node_waits_long_for_a_broken_service() {
         .await;
 
     assert_eq!(
-        ran.stderr.matches("not returned after 120 s").count(),
+        ran.stderr.matches("not returned within 120 s").count(),
         1,
         "{}",
         ran.stderr
     );
-    assert_has(&ran.stderr, "not returned after 60 s");
+    assert_has(&ran.stderr, "not returned within 60 s");
 }

@@ -345,8 +345,10 @@ impl Container {
 
     /// Returns for how long it has been ready. The engine does not show that for a health check.
     pub(crate) fn ready_for(&self) -> Option<Duration> {
-        let is_known = self.state() == State::Ready && !self.has_health_check();
-        self.age().filter(|_| is_known)
+        if self.state() != State::Ready || self.has_health_check() {
+            return None;
+        }
+        self.age()
     }
 
     fn has_health_check(&self) -> bool {

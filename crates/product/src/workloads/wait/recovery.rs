@@ -167,7 +167,7 @@ impl Wait<'_> {
                     format!("{} will not return by themselves", self.subject)
                 } else {
                     format!(
-                        "{} have not returned after {} s",
+                        "{} have not returned within {} s",
                         self.subject,
                         waited.unwrap_or(timeout).as_secs()
                     )
