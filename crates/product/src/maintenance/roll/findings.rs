@@ -9,7 +9,7 @@ use crate::maintenance::agenda::Agenda;
 use crate::maintenance::agenda::half_changed::{self, idle_roll};
 use crate::maintenance::agenda::labels::{self, Origin, PendingNodes, Rolls, Stage};
 use crate::maintenance::hooks::IDLE_COMMAND;
-use crate::run::Hosts;
+use crate::run::{Hosts, Job};
 use crate::swarm::unlisted_nodes::node_of;
 
 /// The number of hosts that a command line in a hint may list.
@@ -47,8 +47,11 @@ pub(crate) fn for_status(hosts: &Hosts) -> Vec<Finding> {
     found
 }
 
-/// Says how this roll relates to the unfinished ones.
+/// Says how this roll relates to the unfinished ones. A `patch` only names them.
 pub(crate) fn unfinished_rolls(hosts: &Hosts) -> Vec<Finding> {
+    if matches!(hosts.run.inputs.job, Job::Patch(_)) {
+        return for_status(hosts);
+    }
     if hosts.run.roll_command().is_none() {
         return Vec::new();
     }
