@@ -8,7 +8,7 @@
 //! | change | the steps of the phase: `before` hooks, an early install, the canary and the drain, the change itself |
 //! | [confirm](Turn::confirm) | the mounts, the network and the start of a container |
 //! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; unpin |
-//! | [conclude](Turn::conclude) | after the `after` hooks: containers still start; no other service has died |
+//! | [conclude](Turn::conclude) | after the `after` hooks: what was confirmed still works; no other service has died |
 //!
 //! The guards see only the effects of steps, so no phase can omit one. The phase manager checks
 //! the quorums before each step, and each phase waits for its own engine and managers.
@@ -32,7 +32,7 @@ use crate::workloads::wait::{all_workers, conclusion};
 
 type Cx = Context<ClusterDomain>;
 
-/// A turn that has waited this long after its change repeats the test of a container start.
+/// A turn that has waited this long after its change repeats the tests of its host.
 const OUTDATED_TEST: Duration = Duration::from_secs(3);
 
 /// The guards of one turn. Those that do not apply to its steps are `None`.
@@ -156,9 +156,9 @@ impl Turn {
         let Some(Outage { subject, .. }) = &self.outage else {
             return Ok(());
         };
-        // Tasks that have only kept running while they settled say nothing about new containers.
+        // Tasks that have only kept running while they settled say nothing about new containers, or the network.
         if subject.may_keep_tasks() && since.elapsed() >= OUTDATED_TEST {
-            Box::pin(baseline::repeat_start(cx, [subject.host], hosts)).await?;
+            Box::pin(baseline::repeat(cx, &[subject.host].into(), hosts)).await?;
         }
         Box::pin(bystanders::check(cx, subject, since)).await
     }
@@ -228,7 +228,7 @@ pub(crate) async fn finish(cx: &Cx, hosts: &Hosts) -> Result<(), Failure> {
     }
     Box::pin(stops::resume(cx, hosts, |_| true)).await?;
     Box::pin(pins::finish(cx, hosts)).await?;
-    Box::pin(baseline::repeat_start(cx, hosts.run.ids(), hosts)).await
+    Box::pin(baseline::repeat(cx, &hosts.run.ids().collect(), hosts)).await
 }
 
 /// Gives back, stores and reports what the turns of a run have left, however it has ended.

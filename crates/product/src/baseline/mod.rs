@@ -5,7 +5,8 @@
 //!    next run would take the damage for normal.
 //! 2. **Confirm.** After the last change, the run waits until that works again, and removes the
 //!    label.
-//! 3. **Inherit.** The next run tests the nodes that still have a label before it plans. While a
+//! 3. **Repeat.** The test [runs again](repeat()) after a settle time, and at the end of the run.
+//! 4. **Inherit.** The next run tests the nodes that still have a label before it plans. While a
 //!    fault lasts, the node stays drained, its host goes first, and no other host is taken down.
 //!
 //! | module | what must work again |
@@ -16,6 +17,7 @@
 
 mod mounts;
 mod network;
+mod repeat;
 mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +29,8 @@ use config::Suggest;
 use futures_util::future::join_all;
 use phase::{AnyStep, Context, Failure, Finding, HostId};
 
-pub(crate) use self::runtime::{repeat as repeat_start, test_early, test_next};
+pub(crate) use self::repeat::repeat;
+pub(crate) use self::runtime::{test_early, test_next};
 use crate::check_id::CheckId;
 use crate::facts::{Facts, LABEL_DRAINED, NodeState};
 use crate::run::{ClusterDomain, Hosts, Run, lock};
@@ -70,7 +73,14 @@ trait Test: Sync {
         recorded: &str,
         timeout: Duration,
     ) -> Result<(), Failure>;
+
+    /// Tests the hosts once, and returns those that seem not to work as recorded. A host that does
+    /// not answer has not refuted its earlier result.
+    async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId>;
 }
+
+/// The contents of one test's label, by host.
+type Recorded = BTreeMap<HostId, String>;
 
 /// The nodes whose hosts were read. Empty unless the command has rollouts.
 type Members = BTreeMap<HostId, Member>;
@@ -82,6 +92,9 @@ struct Member {
     is_changing: bool,
     /// The contents of the labels, by their names.
     records: BTreeMap<&'static str, String>,
+    /// The records that have passed after a change of this run. A later turn does not replace one,
+    /// because it would take damage since the first turn for normal.
+    confirmed: BTreeMap<&'static str, String>,
     /// Why a test fails since a change.
     faults: Vec<(CheckId, Failure)>,
     network: network::Peer,
@@ -182,10 +195,19 @@ impl Member {
                 .into_iter()
                 .filter_map(record)
                 .collect(),
+            confirmed: BTreeMap::new(),
             faults: Vec::new(),
             network: network::Peer::of(hosts, facts),
             starts: runtime::Starts::of(facts),
         })
+    }
+
+    fn note_pass(&mut self, label: &'static str) {
+        if self.is_changing
+            && let Some(text) = self.records.get(label)
+        {
+            self.confirmed.entry(label).or_insert_with(|| text.clone());
+        }
     }
 }
 
@@ -323,6 +345,9 @@ async fn confirm_within(
     let mut passed = BTreeMap::new();
     let mut faults = Vec::new();
     for (test, result) in run_tests(cx, host, hosts, |_| true, timeout).await {
+        if result.is_ok() {
+            with_member(&cx.run, host, |member| member.note_pass(test.label()));
+        }
         let result = result.or_else(|failure| {
             let failure = failure.on_host(cx.run.name(host)).stopping_run();
             cx.enforce(host, test.check().failure(failure))

@@ -9,9 +9,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use config::Suggest;
 use configurer::Boot;
+use futures_util::future::join_all;
 use phase::{AnyStep, Context, Disruption, Failure, HostId, Polled, Polling};
 
-use super::{Baselines, Test};
+use super::{Baselines, Recorded, Test};
 use crate::check_id::CheckId;
 use crate::facts::LABEL_MOUNTS;
 use crate::run::{ClusterDomain, Hosts, Run};
@@ -70,6 +71,16 @@ impl Test for Mounts {
             ))
         })?;
         wait(cx, host, &points, timeout).await
+    }
+
+    async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
+        let suspect = |host| async move {
+            let points: Paths = serde_json::from_str(&recorded[&host]).ok()?;
+            let table = MountTable::read(cx, host, &points).await.ok()?;
+            (!points.is_subset(&table.mounted)).then_some(host)
+        };
+        let results = join_all(recorded.keys().copied().map(suspect).collect::<Vec<_>>()).await;
+        results.into_iter().flatten().collect()
     }
 }
 

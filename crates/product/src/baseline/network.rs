@@ -9,7 +9,9 @@ use configurer::overlay::{Attachment, Ingress, Reach};
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 
-use super::{Baselines, INHERITED_TIMEOUT, Member, Members, Test, with_member, with_members};
+use super::{
+    Baselines, INHERITED_TIMEOUT, Member, Members, Recorded, Test, with_member, with_members,
+};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::overlay::LABEL_NETWORK;
@@ -95,6 +97,32 @@ impl Test for Network {
         let before = serde_json::from_str(recorded).unwrap_or_default();
         wait(cx, host, hosts, &before, timeout).await
     }
+
+    async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
+        let run = &*cx.run;
+        let mut before = BTreeMap::new();
+        let mut links = BTreeSet::new();
+        let probes: Probes = with_members(run, |members| {
+            for (host, text) in recorded {
+                let working: Working = serde_json::from_str(text).unwrap_or_default();
+                let mut peers = required_peers(members, &working);
+                if peers.is_empty() {
+                    peers = choose_peers(run, members, *host, &BTreeMap::new());
+                }
+                links.extend(peers.into_iter().map(|peer| (*host, peer)));
+                before.insert(*host, working);
+            }
+            let peers = links.iter().map(|(_, peer)| peer);
+            let command = |id: &HostId| Some((*id, members.get(id)?.network.command.clone()?));
+            recorded.keys().chain(peers).filter_map(command).collect()
+        });
+        links.retain(|(host, _)| probes.contains_key(host));
+        let mut results = Results::default();
+        let all = probes.keys().copied().collect();
+        results.describe(run, &probes, all).await;
+        results.dial(run, &probes, links).await;
+        results.regressed(&before)
+    }
 }
 
 /// Returns what works on a host, or `None` if it is not in the ingress network.
@@ -149,15 +177,7 @@ async fn wait(
     };
     let last = Mutex::new(None);
     let poll = || async {
-        let required = with_members(run, |members| {
-            let known = members
-                .iter()
-                .filter(|(_, it)| before.nodes.contains(&it.node));
-            known
-                .filter(|(_, it)| is_usable(it))
-                .map(|(id, _)| *id)
-                .collect()
-        });
+        let required = with_members(run, |members| required_peers(members, before));
         let mut results = test(run, host, &required).await;
         if let Some(failure) = results.unknown.remove(&host) {
             return Ok(Polled::failed(failure));
@@ -293,6 +313,13 @@ fn is_usable(member: &Member) -> bool {
         && !member.is_changing
         && member.faults.is_empty()
         && member.network.command.is_some()
+}
+
+/// Returns the peers that have answered `before`, and should still do so.
+fn required_peers(members: &Members, before: &Working) -> BTreeSet<HostId> {
+    let is_required = |it: &Member| before.nodes.contains(&it.node) && is_usable(it);
+    let required = members.iter().filter(|(_, member)| is_required(member));
+    required.map(|(id, _)| *id).collect()
 }
 
 /// Returns some peers for a host. One that is known to be dead would get the host blamed.

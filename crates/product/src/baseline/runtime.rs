@@ -5,7 +5,6 @@
 //!
 //! The test is the slowest guard of a turn that restarts nothing, so it also runs [early](test_early),
 //! beside other waits. Only a success counts there. After anything else, the turn tests as usual.
-//! An update may also finish its work in the background, so the test is [repeated](repeat) later.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +16,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::Command;
 use tokio::time::Instant;
 
-use super::{Baselines, Test, confirm, store, with_member};
+use super::{Baselines, Recorded, Test, with_member};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::failure::explain;
@@ -44,8 +43,6 @@ pub(super) struct Starts {
     has_passed_before: bool,
     /// Whether it has passed since its last change.
     has_passed_after: bool,
-    /// Whether the test has confirmed a turn of this run.
-    is_confirmed: bool,
 }
 
 impl Starts {
@@ -56,13 +53,11 @@ impl Starts {
             command: command.map(|command| Arc::new(command.into())),
             has_passed_before: false,
             has_passed_after: false,
-            is_confirmed: false,
         }
     }
 
     pub(super) fn note_change(&mut self) {
         self.has_passed_after = false;
-        self.is_confirmed = false;
     }
 }
 
@@ -110,28 +105,6 @@ pub(crate) async fn test_next(run: &Run) {
             it.starts.has_passed_before = !it.is_changing
         });
     }
-}
-
-/// Tests those of `changed` again that have passed in their turn. A host that fails gets its label
-/// back, so that later runs inherit the fault.
-pub(crate) async fn repeat(
-    cx: &Context<ClusterDomain>,
-    changed: impl IntoIterator<Item = HostId>,
-    hosts: &Hosts,
-) -> Result<(), Failure> {
-    let repeat = |host| async move {
-        // A host that does not answer, or lacks its log server, has not refuted its earlier result.
-        if with_member(&cx.run, host, |it| it.starts.is_confirmed) != Some(true)
-            || !matches!(test(&cx.run, host).await, Some(Ok(Start::Fails(_))))
-        {
-            return Ok(());
-        }
-        let label = [(Runtime.label(), Some(WORKS.to_owned()))];
-        store(cx, host, hosts, label.into()).await?;
-        confirm(cx, host, hosts).await
-    };
-    let results = join_all(changed.into_iter().map(repeat).collect::<Vec<_>>()).await;
-    results.into_iter().collect()
 }
 
 #[async_trait]
@@ -188,21 +161,9 @@ impl Test for Runtime {
         let has_passed = with_member(&cx.run, host, |member| {
             std::mem::take(&mut member.starts.has_passed_after)
         });
-        if has_passed != Some(true) {
-            self.wait_for_start(cx, host, timeout).await?;
+        if has_passed == Some(true) {
+            return Ok(());
         }
-        with_member(&cx.run, host, |it| it.starts.is_confirmed = it.is_changing);
-        Ok(())
-    }
-}
-
-impl Runtime {
-    async fn wait_for_start(
-        &self,
-        cx: &Context<ClusterDomain>,
-        host: HostId,
-        timeout: Duration,
-    ) -> Result<(), Failure> {
         let start = Instant::now();
         let poll = || async {
             Ok(match test(&cx.run, host).await {
@@ -234,6 +195,15 @@ impl Runtime {
                  the host",
             )
             })
+    }
+
+    async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
+        // A log server may be a service that a turn has stopped, so its absence proves nothing.
+        let suspect = |host| async move {
+            matches!(test(&cx.run, host).await, Some(Ok(Start::Fails(_)))).then_some(host)
+        };
+        let results = join_all(recorded.keys().copied().map(suspect).collect::<Vec<_>>()).await;
+        results.into_iter().flatten().collect()
     }
 }
 

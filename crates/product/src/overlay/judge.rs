@@ -187,6 +187,27 @@ impl Results {
             _ => None,
         }
     }
+
+    /// Returns the hosts with a [regression](Self::regression), given the links from each of them. A
+    /// host that is cut off does not get its peers blamed.
+    pub(crate) fn regressed(&self, before: &BTreeMap<HostId, Working>) -> Vec<HostId> {
+        let fault = |host: HostId, excused: &BTreeSet<HostId>| {
+            let from_host = (host, HostId(0))..=(host, HostId(usize::MAX));
+            let mut own = Self::default();
+            own.links.extend(self.links.range(from_host));
+            own.links.retain(|(_, peer), _| !excused.contains(peer));
+            own.ingress.insert(host, self.ingress.get(&host)?.clone());
+            let peers = own.links.keys().map(|(_, peer)| *peer).collect();
+            own.regression(host, &before[&host], &peers)
+        };
+        let hosts = before.keys().copied();
+        let is_isolated =
+            |host: &HostId| fault(*host, &BTreeSet::new()) == Some(Fault::Isolated(*host));
+        let isolated: BTreeSet<HostId> = hosts.clone().filter(is_isolated).collect();
+        let has_regressed =
+            |host: &HostId| isolated.contains(host) || fault(*host, &isolated).is_some();
+        hosts.filter(has_regressed).collect()
+    }
 }
 
 fn balancer(host: HostId, own: Attachment) -> Option<Fault> {

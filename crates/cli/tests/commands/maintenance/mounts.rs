@@ -47,6 +47,20 @@ async fn assert_no_record(site: &Site) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_file_system_that_is_lost_after_its_test_fails_the_run() {
+    let mut site = Site::installed(&["m1", "w1"], &[]).await;
+    let hook = "hooks: {maintenance: {after: ['sudo umount /mnt/shared']}}";
+    site.hosts.insert("w1", hook);
+    site.on("w1", MOUNT).await;
+    serve(&site).await;
+
+    let ran = site.expect(&format!("{ROLL} w1"), 1).await;
+
+    assert_has(&ran.stderr, MISSING);
+    assert_has(&site.expect("status", 1).await.stdout, "[missing-mount]");
+}
+
+#[tokio::test(start_paused = true)]
 #[ignore = "slow"]
 async fn a_node_stays_drained_until_its_file_system_is_back() {
     let site = site().await;

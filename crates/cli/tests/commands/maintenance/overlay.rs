@@ -43,6 +43,14 @@ async fn assert_no_record(site: &Site) {
     site.on("m1", test).await;
 }
 
+/// Waits until the network of a node has passed the test of its turn.
+async fn await_test(site: &Site, name: &str) {
+    let is_open = format!("docker node inspect {name} | grep -q launchpad.network");
+    let script =
+        format!("until {is_open}; do sleep 0.2; done; while {is_open}; do sleep 0.2; done");
+    site.on("m1", &script).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn status_fails_only_if_a_service_uses_an_overlay_network() {
     let site = swarm(&["m1", "w1", "w2"]).await;
@@ -184,6 +192,66 @@ async fn an_update_that_cuts_the_network_stops_each_patch_at_its_host() {
     site.expect("patch --yes", 0).await;
     assert_availability(&site, "m1", "active").await;
     assert_no_record(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_network_that_breaks_after_its_test_fails_this_run_and_the_next() {
+    for (host, reached) in [("m1", "m1"), ("w2", "m1 w1 w2")] {
+        let site = swarm(&["m1", "w1", "w2"]).await;
+        let service = "docker service create --name agent --mode global busybox sleep 86400";
+        site.on("m1", service).await;
+        settle().await;
+        site.fleet.offer_update("tzdata", "touch /root/updated");
+        let cut = async {
+            await_test(&site, host).await;
+            site.on(host, BLOCK).await;
+        };
+
+        let (ran, ()) = tokio::join!(site.expect("patch --yes", 1), cut);
+
+        assert_has(
+            &ran.stderr,
+            &format!("the network of {host} has not worked"),
+        );
+        for name in ["m1", "w1", "w2"] {
+            let not = |wanted: bool| if wanted { "" } else { "!" };
+            let updated = format!("{} test -e /root/updated", not(reached.contains(name)));
+            site.on(name, &updated).await;
+            let label = format!("docker node inspect {name} | grep launchpad.network");
+            let blamed = format!("{} {label}", not(name == host));
+            site.on("m1", &blamed).await;
+        }
+        site.expect("patch --yes", 1).await;
+        site.on(host, UNBLOCK).await;
+        site.expect("patch --yes", 0).await;
+        assert_no_record(&site).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_fault_that_passes_does_not_fail_the_run() {
+    let site = swarm(&["m1", "w1", "w2"]).await;
+    let cut = async {
+        await_test(&site, "w1").await;
+        site.on("w1", &format!("{BLOCK}; sleep 60; {UNBLOCK}"))
+            .await;
+    };
+    let line = roll("--only worker", "true");
+
+    tokio::join!(site.expect(&line, 0), cut);
+
+    assert_no_record(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patch_names_a_roll_that_is_unfinished() {
+    let site = swarm(&["m1", "w1", "w2"]).await;
+    site.expect(&roll("--only worker", BLOCK), 1).await;
+    site.expect(&roll("--only w1", UNBLOCK), 0).await;
+
+    let ran = site.expect("patch --yes", 0).await;
+
+    assert_has(&ran.stderr, "[unfinished-roll]");
 }
 
 #[tokio::test(start_paused = true)]
