@@ -74,8 +74,7 @@ trait Test: Sync {
         timeout: Duration,
     ) -> Result<(), Failure>;
 
-    /// Tests the hosts once, and returns those that seem not to work as recorded. A host that does
-    /// not answer has not refuted its earlier result.
+    /// Tests the hosts once, and returns those that do not answer, or seem not to work as recorded.
     async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId>;
 }
 
@@ -165,7 +164,14 @@ pub(crate) async fn examine(cx: &Context<ClusterDomain>, hosts: &Hosts) {
     }
     let member = |(id, facts)| Some((id, Member::of(hosts, id, facts)?));
     let members = hosts.facts().filter_map(member).collect();
-    with_members(&cx.run, |known| *known = members);
+    with_members(&cx.run, |known| {
+        // A run that plans again still answers for the hosts that it has changed.
+        for (id, earlier) in std::mem::replace(known, members) {
+            if let Some(member) = known.get_mut(&id).filter(|it| it.node == earlier.node) {
+                member.confirmed = earlier.confirmed;
+            }
+        }
+    });
     let examine = |host| async move {
         let is_wanted = |test: &dyn Test| !cx.run.skips(test.check());
         let results = run_tests(cx, host, hosts, is_wanted, |_| INHERITED_TIMEOUT).await;

@@ -76,8 +76,9 @@ impl Test for Mounts {
     async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
         let suspect = |host| async move {
             let points: Paths = serde_json::from_str(&recorded[&host]).ok()?;
-            let table = MountTable::read(cx, host, &points).await.ok()?;
-            (!points.is_subset(&table.mounted)).then_some(host)
+            let table = MountTable::read(cx, host, &points).await;
+            let has_all = table.is_ok_and(|table| points.is_subset(&table.mounted));
+            (!has_all).then_some(host)
         };
         let results = join_all(recorded.keys().copied().map(suspect).collect::<Vec<_>>()).await;
         results.into_iter().flatten().collect()

@@ -7,6 +7,7 @@
 //! beside other waits. Only a success counts there. After anything else, the turn tests as usual.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -165,8 +166,12 @@ impl Test for Runtime {
             return Ok(());
         }
         let start = Instant::now();
+        let is_unreachable = AtomicBool::new(false);
         let poll = || async {
-            Ok(match test(&cx.run, host).await {
+            let result = test(&cx.run, host).await;
+            let is_lost = matches!(&result, Some(Err(failure)) if failure.unreachable);
+            is_unreachable.store(is_lost, Relaxed);
+            Ok(match result {
                 None | Some(Ok(Start::Works)) => Polled::Done(()),
                 Some(Ok(Start::Fails(error))) if start.elapsed() > PATIENCE => {
                     return Err(Failure::new(error));
@@ -188,6 +193,12 @@ impl Test for Runtime {
         cx.wait_until(host, what, polling, poll)
             .await
             .map_err(|failure| {
+                if is_unreachable.load(Relaxed) {
+                    let message =
+                        format!("the host is unreachable since its maintenance: {failure}");
+                    return Failure::new(message)
+                        .hint("see its console, and run again when it is back");
+                }
                 let message =
                     format!("the host cannot start containers since its maintenance: {failure}");
                 Failure::new(message).hint(
@@ -200,7 +211,8 @@ impl Test for Runtime {
     async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
         // A log server may be a service that a turn has stopped, so its absence proves nothing.
         let suspect = |host| async move {
-            matches!(test(&cx.run, host).await, Some(Ok(Start::Fails(_)))).then_some(host)
+            let result = test(&cx.run, host).await?;
+            matches!(result, Ok(Start::Fails(_)) | Err(_)).then_some(host)
         };
         let results = join_all(recorded.keys().copied().map(suspect).collect::<Vec<_>>()).await;
         results.into_iter().flatten().collect()

@@ -188,8 +188,8 @@ impl Results {
         }
     }
 
-    /// Returns the hosts with a [regression](Self::regression), given the links from each of them. A
-    /// host that is cut off does not get its peers blamed.
+    /// Returns the hosts with a [regression](Self::regression) or without a result, given the links from
+    /// each of them. A host that is cut off does not get its peers blamed.
     pub(crate) fn regressed(&self, before: &BTreeMap<HostId, Working>) -> Vec<HostId> {
         let fault = |host: HostId, excused: &BTreeSet<HostId>| {
             let from_host = (host, HostId(0))..=(host, HostId(usize::MAX));
@@ -204,8 +204,11 @@ impl Results {
         let is_isolated =
             |host: &HostId| fault(*host, &BTreeSet::new()) == Some(Fault::Isolated(*host));
         let isolated: BTreeSet<HostId> = hosts.clone().filter(is_isolated).collect();
-        let has_regressed =
-            |host: &HostId| isolated.contains(host) || fault(*host, &isolated).is_some();
+        let has_regressed = |host: &HostId| {
+            self.unknown.contains_key(host)
+                || isolated.contains(host)
+                || fault(*host, &isolated).is_some()
+        };
         hosts.filter(has_regressed).collect()
     }
 }

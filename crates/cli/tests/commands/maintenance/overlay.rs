@@ -229,6 +229,26 @@ async fn a_network_that_breaks_after_its_test_fails_this_run_and_the_next() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_changed_host_that_is_lost_after_its_test_fails_the_run() {
+    for (lost, status) in [("w1", 1), ("w3", 0)] {
+        let site = Site::installed_as(Kind::Debian12, &["m1", "w1", "w2", "w3"], &[], &[]).await;
+        settle().await;
+        let lose = async {
+            await_test(&site, "w1").await;
+            site.fleet.power_off(site.id(lost));
+        };
+        let line = roll("--only w1,w2", "true");
+
+        let (ran, ()) = tokio::join!(site.expect(&line, status), lose);
+
+        let is_named = ran
+            .stderr
+            .contains("w1: the host is unreachable since its maintenance");
+        assert_eq!(is_named, lost == "w1", "{}", ran.stderr);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_late_fault_that_passes_does_not_fail_the_run() {
     let site = swarm(&["m1", "w1", "w2"]).await;
     let cut = async {
