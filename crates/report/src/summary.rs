@@ -159,6 +159,10 @@ fn last_line(fold: &Fold, ended: &Ended) -> Line {
     let steps = count(done, "step");
     let so_far = match done {
         0 if fold.counts.changes == 0 => "nothing was changed".to_owned(),
+        // Only records have changed, such as labels.
+        0 if fold.affected_hosts.is_empty() && fold.steps.is_empty() => {
+            "no step was run".to_owned()
+        }
         // The first step failed or was interrupted.
         0 => "no step was completed, but hosts may have changed".to_owned(),
         done => format!(
