@@ -170,7 +170,9 @@ async fn check_containers(test: &mut TestContext) -> Result<()> {
     roll.signal(Signal::KILL)?;
     roll.finish(END).await?;
 
-    let mut apply = test.launchpad()?.start(&["apply", "-c", &path])?;
+    // The result of the killed command is unknown, so its host would otherwise stay drained.
+    let accepting = ["apply", "-c", &path, "--skip-check", "failed-command"];
+    let mut apply = test.launchpad()?.start(&accepting)?;
     apply
         .until(wait_for(&worker, "sleep 1; docker ps | grep -w meshed"))
         .await?;
