@@ -595,7 +595,7 @@ END
             Box::pin(on(
                 lab,
                 "w1",
-                "iptables -I INPUT -p tcp --dport 8080 -j REJECT",
+                "iptables -I INPUT -p udp --dport 4789 -j DROP",
             ))
         },
     },
@@ -765,7 +765,7 @@ END
             Box::pin(on(
                 lab,
                 "m1",
-                "iptables -I INPUT -p udp --dport 4789 -j DROP",
+                "iptables -I INPUT -p tcp --dport 8080 -j REJECT",
             ))
         },
     },
