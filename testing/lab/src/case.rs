@@ -43,10 +43,12 @@ mod upgrade;
 
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use futures_util::future::BoxFuture;
+use tokio::sync::Notify;
 
 use crate::lab::launchpad::{DEADLINE, Launchpad, Running};
 use crate::lab::services::MKE_VERSIONS;
@@ -795,6 +797,8 @@ pub(crate) struct TestContext {
     launchpad: Option<Launchpad>,
     fault: Option<&'static Fault>,
     is_planted: bool,
+    /// Notified when a check reports the planted fault.
+    detected: Arc<Notify>,
     problems: Vec<String>,
 }
 
@@ -806,6 +810,7 @@ impl TestContext {
             launchpad: None,
             fault: None,
             is_planted: false,
+            detected: Arc::default(),
             problems: Vec::new(),
         }
     }
@@ -917,6 +922,9 @@ impl TestContext {
         self.lab
             .progress
             .detail(lines.collect::<Vec<_>>().join("\n"));
+        if self.is_planted && self.fault.is_some_and(|fault| problem.contains(fault.sign)) {
+            self.detected.notify_one();
+        }
         self.problems.push(problem);
     }
 

@@ -2,6 +2,7 @@
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
@@ -80,13 +81,20 @@ async fn run(
 ) -> Result<(Outcome, State)> {
     let started = Instant::now();
     test.problems.clear();
+    test.detected = Arc::default();
+    let detected = Arc::clone(&test.detected);
     let running = async {
         set(test, case, launchpad, state)
             .await
             .context("cannot set the scene")?;
         (case.run)(test).await
     };
-    if let Err(error) = caught(running).await {
+    let ended = tokio::select! {
+        ended = caught(running) => ended,
+        // The rest of the test case would only wait for the consequences of the fault.
+        () = detected.notified() => Ok(()),
+    };
+    if let Err(error) = ended {
         test.problem(format!("{error:#}"));
     }
     let problems = test.take_problems();
