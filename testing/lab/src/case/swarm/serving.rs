@@ -30,14 +30,17 @@ pub(super) async fn while_serving(
     let launchpad = test.launchpad()?;
     let addresses = traffic::addresses(&test.lab.hosts, &PORTS);
     let (run, traffic) = traffic::during(&addresses, launchpad.run(&words)).await;
-    let run = run?;
-    let text = run.text();
+    // A run that has lost the service may wait for it until the deadline. The outage is the cause.
+    let text = match &run {
+        Ok(run) => run.text(),
+        Err(error) => format!("{error:#}"),
+    };
     let (requests, unanswered) = (traffic.requests(), traffic.unanswered);
     ensure!(
         unanswered == 0,
         "no replica has answered {unanswered} of {requests} requests:\n{text}"
     );
     test.say(format!("a replica has answered all {requests} requests"));
-    run.expect(status)?;
+    run?.expect(status)?;
     Ok(text)
 }
