@@ -93,6 +93,7 @@ checks! {
     EngineOutdated "engine-outdated" Required Run "an engine stays older than the channel, or runs another version than is installed"
     EngineVersion "engine-version" Skippable Run "an upgrade would not install, or has not installed, the engine version of the channel"
     EngineOrder "engine-order" Skippable Run "the new engine was not tested with the installed MKE"
+    EngineProxy "engine-proxy" Skippable Run "the engine runs without a proxy variable of `environment`"
     EngineSettings "engine-settings" Required Run "the engine would reject its settings, or they are not applied"
     EngineRestart "engine-restart" Required Run "an engine would not start after a restart, or does not start at boot"
     EngineStart "engine-start" Required Run "an engine has failed to start"

@@ -172,6 +172,11 @@ pub(crate) fn with(command: Command, environment: &BTreeMap<String, String>) -> 
     })
 }
 
+/// Returns what follows the login in the address of a proxy. The engine masks that login.
+pub fn without_login(value: &str) -> &str {
+    value.rsplit_once('@').map_or(value, |(_, rest)| rest)
+}
+
 /// Returns whether a variable configures a proxy.
 pub fn is_proxy(name: &str) -> bool {
     name.ends_with("_PROXY") || name.ends_with("_proxy")

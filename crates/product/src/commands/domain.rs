@@ -214,6 +214,7 @@ impl Domain for ClusterDomain {
         completeness::conclude(cx)?;
         agenda::half_changed::conclude(cx, hosts)?;
         withheld::conclude(cx)?;
+        Box::pin(engine::proxies::conclude(cx, hosts)).await?;
         Box::pin(patch::verdict::conclude(cx, hosts)).await
     }
 

@@ -20,6 +20,7 @@ pub(crate) mod open_files;
 pub(crate) mod own_packages;
 pub(crate) mod package_checks;
 pub mod probe_sources;
+pub(crate) mod proxies;
 pub(crate) mod refused_setting;
 pub(crate) mod removed_options;
 pub(crate) mod repeat_probes;

@@ -20,6 +20,7 @@ const OTHER_TOOL_HINT: &str =
 
 /// Predicts the settings after a step that restarts the engine. Call it before predicting the engine.
 pub(crate) fn predict(reader: Reader, id: HostId, hosts: &mut Hosts) {
+    hosts[id].facts.engine.proxies.clear();
     let notes = &mut hosts[id].notes;
     notes.has_pending_proxies = false;
     if notes.settings_turn != SettingsTurn::Awaited {

@@ -1,5 +1,7 @@
 //! Facts about the container engine.
 
+use std::collections::BTreeMap;
+
 use phase::Known;
 use serde::Serialize;
 
@@ -39,6 +41,10 @@ pub struct Engine {
     /// Whether the engine runs with `live-restore`, from whichever source.
     #[serde(skip)]
     pub has_live_restore: bool,
+    /// The proxy variables that the engine reports, without logins. One that it lacks is empty.
+    /// There are none if they are not known.
+    #[serde(skip)]
+    pub proxies: BTreeMap<&'static str, String>,
     /// Whether the program `docker` is missing.
     #[serde(skip)]
     pub lacks_client: bool,

@@ -103,6 +103,8 @@ pub struct Engine {
     pub is_running: bool,
     /// Whether it accepts requests but never responds.
     pub hangs: bool,
+    /// The variables that its unit has set at its start, in the order of their assignments.
+    pub environment: Vec<(String, String)>,
     /// When it was started.
     pub(crate) started: Duration,
     /// The settings that it was started with.

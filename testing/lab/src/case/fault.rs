@@ -88,7 +88,7 @@ pub(crate) const FAULTS: &[Fault] = &[
         moment: "before-change",
         about: "systemd on w1 does not read changed units again",
         // Launchpad itself detects this fault, and does not report success.
-        sign: "engine.needs_restart",
+        sign: "engine-proxy",
         plant: |lab| {
             let script = r#"
                 mv /usr/bin/systemctl /usr/bin/systemctl.real

@@ -1,6 +1,7 @@
 //! Tests how MCR is installed, configured, restarted and upgraded.
 
 pub(crate) mod packages;
+mod proxies;
 pub(crate) mod restarts;
 mod settings;
 mod storage;

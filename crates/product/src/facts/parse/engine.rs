@@ -131,6 +131,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
         storage_driver: text("/Driver").map(str::to_owned),
         started: started.map(Known::Is),
         has_live_restore: value["LiveRestoreEnabled"] == true,
+        proxies: proxies(&value),
         lacks_client: responses.status == 127,
         installed_version: installed_version(&part("installed-engine")),
         rootless_socket: part("rootless-engine").good().first().cloned(),
@@ -301,6 +302,20 @@ fn times(clock: &Part, unit: &BTreeMap<String, String>, started_micros: u64) -> 
         false => now - uptime + started,
     };
     Some(Times { now, started })
+}
+
+/// Returns the proxies in the response to `GET /info`, by the names of their variables.
+fn proxies(info: &Value) -> BTreeMap<&'static str, String> {
+    let keys = [
+        ("HTTP_PROXY", "HttpProxy"),
+        ("HTTPS_PROXY", "HttpsProxy"),
+        ("NO_PROXY", "NoProxy"),
+    ];
+    let reported = keys.into_iter().filter_map(|(name, key)| {
+        let address = configurer::proxy::without_login(info[key].as_str()?);
+        Some((name, address.to_owned()))
+    });
+    reported.collect()
 }
 
 fn seconds(text: &str) -> Option<f64> {

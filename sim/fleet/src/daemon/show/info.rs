@@ -17,6 +17,20 @@ use crate::ids::HostId;
 use crate::profile::release::Kernel;
 use crate::world::World;
 
+/// Returns a proxy variable as the engine reports it. It masks a login only after a scheme.
+fn proxy(engine: &Engine, name: &str) -> String {
+    let read = |name: &str| {
+        let (_, value) = engine.environment.iter().rfind(|(set, _)| set == name)?;
+        Some(value.as_str()).filter(|value| !value.is_empty())
+    };
+    let value = read(name).or_else(|| read(&name.to_ascii_lowercase()));
+    let value = value.unwrap_or_default();
+    match (value.split_once("://"), value.rsplit_once('@')) {
+        (Some((scheme, _)), Some((_, host))) => format!("{scheme}://xxxxx:xxxxx@{host}"),
+        _ => value.to_owned(),
+    }
+}
+
 /// Returns the response to `GET /info`.
 pub fn info(world: &World, host: HostId, now: Duration) -> Value {
     let engine = world.engine(host);
@@ -118,9 +132,9 @@ pub fn info(world: &World, host: HostId, now: Duration) -> Value {
         "MemTotal": machine.memory_kib * 1024,
         "GenericResources": Value::Null,
         "DockerRootDir": root,
-        "HttpProxy": "",
-        "HttpsProxy": "",
-        "NoProxy": "",
+        "HttpProxy": proxy(engine, "HTTP_PROXY"),
+        "HttpsProxy": proxy(engine, "HTTPS_PROXY"),
+        "NoProxy": proxy(engine, "NO_PROXY"),
         "Name": &world.hosts[host.0].name,
         "Labels": engine.settings.labels.clone(),
         "ExperimentalBuild": false,

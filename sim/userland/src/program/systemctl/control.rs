@@ -243,6 +243,8 @@ impl Manager {
                 // Variables in `ExecStart` are treated as empty.
                 let flags = flags.filter(|word| !word.starts_with('$'));
                 let flags: Vec<String> = flags.collect();
+                self.fleet
+                    .world(|world| world.engine_mut(self.host).environment = unit.environment());
                 seam::start(&self.fleet, self.host, &flags).map_err(Exit::saying)
             }
             Behaviour::OneShot(words) => self.run_once(words).await,
