@@ -76,7 +76,7 @@ impl Test for Mounts {
     async fn suspects(&self, cx: &Context<ClusterDomain>, recorded: &Recorded) -> Vec<HostId> {
         let suspect = |host| async move {
             let points: Paths = serde_json::from_str(&recorded[&host]).ok()?;
-            let table = MountTable::read(cx, host, &points).await;
+            let table = MountTable::read(&cx.run, host, &points).await;
             let has_all = table.is_ok_and(|table| points.is_subset(&table.mounted));
             (!has_all).then_some(host)
         };
@@ -121,7 +121,7 @@ async fn used(
     if paths.is_empty() {
         return Ok(paths);
     }
-    Ok(MountTable::read(cx, host, &paths).await?.used())
+    Ok(MountTable::read(&cx.run, host, &paths).await?.used())
 }
 
 async fn wait(
@@ -133,7 +133,7 @@ async fn wait(
     let name = cx.run.name(host);
     let was_late = AtomicBool::new(false);
     let poll = || async {
-        let missing = match MountTable::read(cx, host, points).await {
+        let missing = match MountTable::read(&cx.run, host, points).await {
             Ok(table) => points - &table.mounted,
             Err(failure) => return Ok(Polled::failed(failure)),
         };

@@ -1,14 +1,16 @@
-//! Reports dead services and missing mounts. Warns of services that lack some replicas, are paused or are
-//! in doubt, and of unfinished downtimes.
+//! Reports services that are dead or have left their data, and missing mounts. Warns of services that lack
+//! some replicas, are paused or are in doubt, and of unfinished downtimes.
 
 use config::Suggest;
 
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
+use crate::diagnosis::hint::slow_hint;
 use crate::facts::LABEL_MOUNTS;
 use crate::run::{Hosts, lock};
 use crate::swarm::unlisted_nodes::host_of;
+use crate::workloads::data::tie::Storage;
 use crate::workloads::outages::Outage;
 use crate::workloads::shortages::{Lacking, Pinned, Unfinished};
 use crate::workloads::text::list;
@@ -27,6 +29,7 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
 
 fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
     missing_mounts(survey, problems);
+    moved(survey, problems);
     let found = match &survey.services {
         None => return,
         Some(Ok(found)) => found,
@@ -97,6 +100,40 @@ fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
     if let Some(others) = counts(Outage::Tolerated) {
         let message = format!("services lack replicas: {others}");
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+    }
+}
+
+/// Reports the services that run without the data of their earlier tasks.
+fn moved(survey: &Survey, problems: &mut Problems<'_>) {
+    let services = match &survey.moved {
+        Ok(services) => services,
+        Err(failure) => {
+            let message = format!("it is unknown whether services have left their data: {failure}");
+            let hint = slow_hint("see `docker service ps NAME` for each service with a volume");
+            return problems.push(CheckId::WorkloadsUnknown.error(None, message, hint));
+        }
+    };
+    for moved in services {
+        let message = format!(
+            "the service `{}` has moved from {} to {}, without its local data: {}",
+            moved.service,
+            moved.from,
+            moved.to,
+            list(moved.storage.iter(), ", ")
+        );
+        let hint = format!(
+            "find the node with the right data, and run `docker service update --constraint-add \
+             node.hostname==NODE {}` on a manager. If the data does not matter, list the service \
+             in `spec.update.ignoreWorkloads`",
+            rig::shell::show([moved.service.as_str()])
+        );
+        // Many services bind a path that they only read, such as /etc/localtime, without saying so.
+        let is_volume = |storage| matches!(storage, &Storage::Volume(_));
+        problems.push(if moved.storage.iter().any(is_volume) {
+            CheckId::LocalVolume.error(None, message, hint)
+        } else {
+            CheckId::LocalVolume.warning(None, message, hint)
+        });
     }
 }
 

@@ -33,6 +33,7 @@ use crate::run::failure::with_stderr;
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
 use crate::tool::names::MKE_ETCD;
+use crate::workloads::data::moved::Moved;
 use crate::workloads::shortages::{self, Listing, Shortages, Unfinished};
 
 /// The time limit without `--timeout`. The test of the overlay network may take longer.
@@ -54,6 +55,8 @@ pub struct Survey {
     pub(super) login: Option<Result<Login, Failure>>,
     /// The services that lack replicas. `None` if no manager can list the swarm.
     pub(super) services: Option<Result<Shortages, Failure>>,
+    /// The services that run without their data.
+    pub(super) moved: Result<Vec<Moved>, Failure>,
     /// What the test of the overlay network has found.
     pub(super) overlay: Vec<Finding>,
 }
@@ -72,6 +75,7 @@ impl Survey {
             hosts,
             served: BTreeMap::new(),
             login: None,
+            moved: Ok(Vec::new()),
             overlay: Vec::new(),
             services: Some(Ok(Shortages {
                 pinned: Vec::new(),
@@ -155,9 +159,13 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, chosen: Option<Du
     let listing = asking
         .current_services(&hosts, asking.deadline + second)
         .await;
-    let used = listing.iter().flatten().next().map(Listing::network_use);
+    let listed = listing.iter().flatten().next();
+    let used = listed.map(Listing::network_use);
     let deadline = chosen.map(|_| asking.deadline + second);
-    let overlay = overlay::survey::health(&hosts, used.as_ref(), deadline).await;
+    let (overlay, moved) = tokio::join!(
+        overlay::survey::health(&hosts, used.as_ref(), deadline),
+        moved(&hosts, listed, asking.deadline + second)
+    );
     let services = listing.map(|read| Ok(shortages::judge(read?, &hosts)));
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
     // The connections of frozen hosts end with the process.
@@ -167,8 +175,21 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, chosen: Option<Du
         served,
         login,
         services,
+        moved,
         overlay,
     }
+}
+
+async fn moved(
+    hosts: &Hosts,
+    listing: Option<&Listing>,
+    deadline: Instant,
+) -> Result<Vec<Moved>, Failure> {
+    let Some(listing) = listing else {
+        return Ok(Vec::new());
+    };
+    let moved = timeout_at(deadline, Box::pin(listing.moved(hosts))).await;
+    moved.unwrap_or_else(|_elapsed| Err(Failure::new(TOO_LATE)))
 }
 
 /// What the connection to each host goes through.

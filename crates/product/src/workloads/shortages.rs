@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::facts::{Availability, LABEL_DOWNTIME, Node, NodeState};
 use crate::run::{Hosts, Run};
 use crate::workloads::data::holds;
+use crate::workloads::data::moved::{self, Moved};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::Entry;
@@ -88,6 +89,10 @@ pub(crate) struct NetworkUse {
 }
 
 impl Listing {
+    pub(crate) async fn moved(&self, hosts: &Hosts) -> Result<Vec<Moved>, Failure> {
+        moved::find(hosts, &self.nodes, &self.services).await
+    }
+
     pub(crate) fn network_use(&self) -> NetworkUse {
         let mut used = NetworkUse::default();
         for service in self.services.workloads.values() {

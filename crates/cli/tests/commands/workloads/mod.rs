@@ -10,6 +10,7 @@ mod disasters;
 mod forecast;
 mod history;
 mod managers;
+mod moved;
 mod relapses;
 mod repeating;
 mod returning;

@@ -101,7 +101,7 @@ async fn is_shared(cx: &Context<ClusterDomain>, leader: HostId, tie: &Tie) -> bo
     let Some(paths) = tie.storage.iter().map(path).collect::<Option<Paths>>() else {
         return false;
     };
-    let table = MountTable::read(cx, leader, &paths).await;
+    let table = MountTable::read(&cx.run, leader, &paths).await;
     table.is_ok_and(|table| table.kinds().all(|kind| kind == Some(PathKind::Other)))
 }
 

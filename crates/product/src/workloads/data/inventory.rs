@@ -81,7 +81,7 @@ async fn answer(cx: &Context<ClusterDomain>, node: &str, question: &Question) ->
         return answer;
     };
     if question.volumes
-        && let Ok(names) = containers::volumes(cx, host).await
+        && let Ok(names) = containers::volumes(&cx.run, host).await
     {
         answer.volumes.insert(node.to_owned(), names);
     }
@@ -89,7 +89,7 @@ async fn answer(cx: &Context<ClusterDomain>, node: &str, question: &Question) ->
     let mut paths = question.paths.clone();
     paths.retain(|path| path.starts_with('/'));
     if !paths.is_empty()
-        && let Ok(table) = MountTable::read(cx, host, &paths).await
+        && let Ok(table) = MountTable::read(&cx.run, host, &paths).await
     {
         let kinds = paths.into_iter().zip(table.kinds());
         let known = kinds.filter_map(|(path, kind)| Some((path, kind?)));

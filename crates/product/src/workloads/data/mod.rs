@@ -13,9 +13,11 @@
 //! | `pins` | adds and removes the pins during a turn |
 //! | `saved` | lists the storage of services for the manifest of a backup |
 //! | `holds` | pins the services of a forced swarm |
+//! | `moved` | finds, for `status`, the services that the swarm has moved away from their data |
 
 pub(crate) mod holds;
 mod inventory;
+pub(crate) mod moved;
 pub(crate) mod pins;
 pub(crate) mod saved;
 mod shared_volumes;

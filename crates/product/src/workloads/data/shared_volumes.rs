@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
-use phase::Context;
+use phase::{Context, Failure, HostId};
 use rig::Command;
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::run::ClusterDomain;
+use crate::run::{ClusterDomain, Run};
 use crate::workloads::ids::NodeId;
 use crate::workloads::read::services::Services;
 use crate::workloads::read::{PARALLEL_READS, containers};
@@ -68,24 +69,53 @@ async fn shared_on(
     names: &BTreeSet<String>,
 ) -> Option<Vec<String>> {
     let host = cx.run.cache::<State>().host_of(&NodeId::new(node))?;
-    let listed = containers::volumes(cx, host).await.ok()?;
+    Some(sort_on(&cx.run, host, names).await.ok()?.shared)
+}
+
+/// The names of volumes that a host has.
+#[derive(Default)]
+pub(super) struct Volumes {
+    pub(super) local: Vec<String>,
+    shared: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Volume {
+    name: String,
+    driver: Value,
+    #[serde(default)]
+    options: Value,
+}
+
+/// Sorts those of `names` that exist on a host by where their data is.
+pub(super) async fn sort_on(
+    run: &Run,
+    host: HostId,
+    names: &BTreeSet<String>,
+) -> Result<Volumes, Failure> {
+    const TITLE: &str = "read the drivers of volumes";
+    let mut sorted = Volumes::default();
+    let listed = containers::volumes(run, host).await?;
     let present: Vec<&String> = listed.intersection(names).collect();
     if present.is_empty() {
-        return Some(Vec::new());
+        return Ok(sorted);
     }
-    // The options of a mount can contain a password.
+    // The options of a mount can contain a password, which an error of the parser might quote.
     let inspect = Command::read("docker")
         .args(["volume", "inspect"])
         .args(present)
         .sensitive_output();
-    let text = containers::docker(cx, host, "read the drivers of volumes", inspect)
-        .await
-        .ok()?;
-    let volumes: Vec<Value> = serde_json::from_str(&text).ok()?;
-    let shared = volumes
-        .iter()
-        .filter(|one| !is_local_driver(&one["Driver"], &one["Options"]));
-    shared
-        .map(|one| one["Name"].as_str().map(str::to_owned))
-        .collect()
+    let text = containers::docker(run, host, TITLE, inspect).await?;
+    let Ok(volumes) = serde_json::from_str::<Vec<Volume>>(&text) else {
+        return Err(Failure::new(format!("cannot {TITLE}: unexpected output")));
+    };
+    for volume in volumes {
+        if is_local_driver(&volume.driver, &volume.options) {
+            sorted.local.push(volume.name);
+        } else {
+            sorted.shared.push(volume.name);
+        }
+    }
+    Ok(sorted)
 }

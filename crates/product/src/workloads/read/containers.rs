@@ -8,8 +8,8 @@ use rig::Command;
 
 use super::history::{CRASHES, parse_age};
 use crate::facts::Engine;
-use crate::run::ClusterDomain;
 use crate::run::failure::explain;
+use crate::run::{ClusterDomain, Run};
 use crate::tool::names::POD_PREFIX;
 use crate::tool::origin::Origin;
 use crate::workloads::ids::WorkloadKey;
@@ -148,7 +148,7 @@ pub(crate) async fn policies(
     let inspect =
         Command::read("docker").args(["inspect", "--type", "container", "--format", format]);
     let inspect = inspect.args(all.iter().map(|one| &one.name));
-    let details = docker(cx, host, "read the restart policies", inspect).await?;
+    let details = docker(&cx.run, host, "read the restart policies", inspect).await?;
     let policies = Vec::from_iter(details.lines().filter_map(Policy::parse));
     if policies.len() != all.len() {
         return Err(Failure::new("the engine has not described every container"));
@@ -176,12 +176,9 @@ pub(crate) async fn running_with_policies(
 }
 
 /// Returns the names of the volumes of a host.
-pub(crate) async fn volumes(
-    cx: &Context<ClusterDomain>,
-    host: HostId,
-) -> Result<BTreeSet<String>, Failure> {
+pub(crate) async fn volumes(run: &Run, host: HostId) -> Result<BTreeSet<String>, Failure> {
     let command = Command::read("docker").args(["volume", "ls", "--quiet"]);
-    let names = docker(cx, host, "list the volumes", command).await?;
+    let names = docker(run, host, "list the volumes", command).await?;
     Ok(names.lines().map(str::to_owned).collect())
 }
 
@@ -217,7 +214,7 @@ pub(crate) async fn list(
         "--format",
         "{{.ID}} {{.Names}} {{.Image}} {{.Status}}",
     ]);
-    let text = docker(cx, host, "list the containers", command).await?;
+    let text = docker(&cx.run, host, "list the containers", command).await?;
     let unexpected = |line| {
         Failure::new(format!(
             "cannot list the containers: unexpected line `{line}`"
@@ -229,7 +226,7 @@ pub(crate) async fn list(
 }
 
 pub(crate) async fn docker(
-    cx: &Context<ClusterDomain>,
+    run: &Run,
     host: HostId,
     title: &str,
     command: Command,
@@ -238,7 +235,7 @@ pub(crate) async fn docker(
         .title(title)
         .timeout(Duration::from_secs(120))
         .docker();
-    let output = cx.run.host(host)?.run(command).await;
+    let output = run.host(host)?.run(command).await;
     let output = output.map_err(|error| explain(&format!("cannot {title}"), &error))?;
     Ok(output.stdout_text().into_owned())
 }

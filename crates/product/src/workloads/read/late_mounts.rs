@@ -33,7 +33,7 @@ pub(crate) async fn read(
     if containers.is_empty() {
         return Ok(Late::new());
     }
-    let table = MountTable::read(cx, host, &mounts::sources(&containers)).await?;
+    let table = MountTable::read(&cx.run, host, &mounts::sources(&containers)).await?;
     let command = Command::script(READ_DEVICES, Effect::Read)
         .arg(HOST)
         .args(containers.iter().map(|container| container.pid.to_string()))

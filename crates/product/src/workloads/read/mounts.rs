@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::containers;
-use crate::run::ClusterDomain;
 use crate::run::failure::explain;
+use crate::run::{ClusterDomain, Run};
 use crate::workloads::service_spec::is_network_file_system;
 
 const READ_MOUNTS: &str = include_str!("read_mounts.sh");
@@ -82,11 +82,7 @@ pub(crate) struct MountTable {
 
 impl MountTable {
     /// Reads the table, after triggering the automounts of `paths`.
-    pub(crate) async fn read(
-        cx: &Context<ClusterDomain>,
-        host: HostId,
-        paths: &Paths,
-    ) -> Result<Self, Failure> {
+    pub(crate) async fn read(run: &Run, host: HostId, paths: &Paths) -> Result<Self, Failure> {
         let command = Command::script(READ_MOUNTS, Effect::Read)
             .args(paths)
             .title("read the mounted file systems")
@@ -94,7 +90,7 @@ impl MountTable {
             .sensitive_output()
             .timeout(Duration::from_secs(120))
             .elevated();
-        let output = cx.run.host(host)?.run(command).await;
+        let output = run.host(host)?.run(command).await;
         let output =
             output.map_err(|error| explain("cannot read the mounted file systems", &error))?;
         Self::parse(&output.stdout_text())
@@ -170,7 +166,8 @@ pub(super) async fn running(
     host: HostId,
 ) -> Result<Vec<Running>, Failure> {
     let command = Command::script(READ_BINDS, Effect::Read).arg(CONTAINER_FORMAT);
-    let text = containers::docker(cx, host, "read the mounts of the containers", command).await?;
+    let text =
+        containers::docker(&cx.run, host, "read the mounts of the containers", command).await?;
     parse_binds(&text).ok_or_else(|| Failure::new("the engine has not described every container"))
 }
 

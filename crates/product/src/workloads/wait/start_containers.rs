@@ -103,7 +103,7 @@ pub(crate) async fn start(
     let command = Command::change("docker")
         .arg("start")
         .args(stopped.iter().map(|one| &one.id));
-    docker(cx, host, "start the containers", command).await?;
+    docker(&cx.run, host, "start the containers", command).await?;
     let names = text::list(stopped.iter().map(|one| &one.name), ", ");
     cx.progress(
         host,
