@@ -1,12 +1,13 @@
 //! The finding and the next command for each situation of the cluster.
 
-use config::Suggest;
+use config::{Stack, Suggest};
 use phase::Finding;
 
 use super::hint::run_hint;
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
+use crate::restore::restore_swarm::needs_restart;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
 use crate::run::marker::{Mark, Marker};
@@ -191,9 +192,11 @@ pub(crate) fn unfinished_restore(hosts: &Hosts) -> Option<Finding> {
 
 /// Reports the restore of a plain swarm that has not finished.
 pub(super) fn unfinished_swarm_restore(hosts: &Hosts) -> Option<Finding> {
+    // MKE has a marker of its own, which outlasts that of its swarm.
+    let is_plain = !hosts.run.has(Stack::Mke);
     let (id, _) = hosts
         .facts()
-        .find(|(_, facts)| facts.swarm.is_being_restored)?;
+        .find(|(_, facts)| facts.swarm.is_being_restored || is_plain && needs_restart(facts))?;
     let reset = hosts.run.config.command_line(Suggest::Reset);
     let hint = format!(
         "run the same `restore` command again. To abandon it instead, run `{reset}`, which dissolves the swarm on all hosts"

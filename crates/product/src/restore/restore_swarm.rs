@@ -101,7 +101,7 @@ pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostI
 }
 
 /// Returns whether a restored manager has not been restarted since it was forced.
-fn needs_restart(facts: &Facts) -> bool {
+pub(crate) fn needs_restart(facts: &Facts) -> bool {
     let mut nodes = facts.nodes.values();
     facts.swarm.is_being_restored || nodes.any(|node| Marker::RestoringSwarm.on(node).is_some())
 }
