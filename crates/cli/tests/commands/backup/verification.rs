@@ -133,6 +133,7 @@ async fn opens_the_backups_of_releases_even_if_the_passphrase_had_a_line_end() {
         ("0.6.0", "released"),
         ("0.7.0", "released"),
         ("0.8.0", "released"),
+        ("0.9.0", "released"),
     ] {
         let directory = format!("{RELEASED}/{release}");
         let words = ["backup", "verify", "--backup-dir", &directory];

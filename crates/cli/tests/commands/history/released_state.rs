@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::site::{PASSWORD, Site, assert_has};
 use crate::{bare, run_in};
 
-const RELEASES: [&str; 5] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
+const RELEASES: [&str; 6] = ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"];
 const CONFIG: &str = include_str!("../data/released-state/launchpad.yaml");
 
 fn sample(release: &str, name: &str) -> PathBuf {

@@ -7,10 +7,13 @@ use super::bare;
 use crate::site::{Site, assert_has, settle};
 use crate::{Given, Ran, run_words};
 
-const RELEASES: [&str; 2] = ["0.7.0", "0.8.0"];
+const RELEASES: [&str; 3] = ["0.7.0", "0.8.0", "0.9.0"];
 
 /// The releases that also store the progress of rolls, patches and restores.
 const SINCE_0_8: &[&str] = RELEASES.split_at(1).1;
+
+/// The releases that also store pins, stopped containers, local storage and the time of a patch.
+const SINCE_0_9: &[&str] = RELEASES.split_at(2).1;
 
 const CONFIG: &str = include_str!("../data/released-swarm/launchpad.yaml");
 
@@ -21,6 +24,14 @@ fn sample(release: &str, name: &str) -> PathBuf {
 
 fn text(release: &str, name: &str) -> String {
     std::fs::read_to_string(sample(release, name)).unwrap()
+}
+
+fn backup_in(directory: &Path) -> PathBuf {
+    std::fs::read_dir(directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .find(|path| path.extension().is_some_and(|it| it == "gpg"))
+        .unwrap()
 }
 
 fn hosts() -> Site {
@@ -47,7 +58,11 @@ async fn installed() -> Site {
 /// Gives a node the labels of a sample, and an availability.
 async fn set_labels(site: &Site, sample: &Path, node: &str, availability: &str) {
     let text = std::fs::read_to_string(sample).unwrap();
-    let labels: BTreeMap<String, String> = serde_json::from_str(&text).unwrap();
+    add_labels(site, &text, node, availability).await;
+}
+
+async fn add_labels(site: &Site, json: &str, node: &str, availability: &str) {
+    let labels: BTreeMap<String, String> = serde_json::from_str(json).unwrap();
     let mut update = format!("docker node update --availability {availability}");
     for (name, value) in labels {
         update += &format!(" --label-add '{name}={value}'");
@@ -167,6 +182,9 @@ async fn a_reboot_that_has_not_helped_is_not_repeated() {
         expect(&site, &["patch", "--dry-run"], 3).await;
 
         copy(&site, release, "reboot-reasons", "w1", "/var/lib/launchpad").await;
+        let this_boot = "sed -i \"s/^seen-in .*/seen-in $(cat /proc/sys/kernel/random/boot_id)/\" \
+                         /var/lib/launchpad/reboot-reasons";
+        site.on("w1", this_boot).await;
 
         let ran = expect(&site, &["patch", "--dry-run"], 3).await;
         assert_has(&ran.stdout, "Nothing to do");
@@ -199,11 +217,7 @@ async fn a_restored_swarm_knows_its_backup() {
             "/var/lib/docker/swarm",
         )
         .await;
-        let own = std::fs::read_dir(sample(release, "backup"))
-            .unwrap()
-            .map(|entry| entry.unwrap().path())
-            .find(|path| path.extension().is_some_and(|it| it == "gpg"))
-            .unwrap();
+        let own = backup_in(&sample(release, "backup"));
         let later = expect(&site, &["backup", "--yes"], 0).await;
 
         let other = expect(&site, &["restore", "--dry-run", later.stdout.trim()], 1).await;
@@ -212,5 +226,93 @@ async fn a_restored_swarm_knows_its_backup() {
         let name = own.file_name().unwrap().to_str().unwrap();
         assert_has(&other.stderr, &format!("restored from `{name}`"));
         assert_has(&same.stderr, "the hosts are already in a swarm");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_turn_gives_back_its_pin_and_its_container() {
+    for release in SINCE_0_9 {
+        let (site, pin) = (installed().await, "com.mirantis.launchpad.pin");
+        let node = site.node_id("w1");
+        let create = format!(
+            "docker node update --availability drain w1 && \
+             docker service create --detach --name db --mount src=data,dst=/data \
+             --label {pin}={node} --constraint node.id=={node} nginx"
+        );
+        site.on("m1", &create).await;
+        site.on("w1", "docker run -d --name tool nginx && docker stop tool")
+            .await;
+        let (service, container) = site.fleet.world(|world| {
+            let mut containers = world.engine(site.id("w1")).containers.values();
+            let tool = containers.find(|it| it.name == "tool").unwrap();
+            let db = world.swarm(0).find_service("db").unwrap();
+            (db.id.clone(), tool.id.clone())
+        });
+        let labels = text(release, "pinned.json")
+            // That label names the nodes of another swarm, and has a sample of its own.
+            .replace("com.mirantis.launchpad.network", "unrelated")
+            .replace(text(release, "service-id").trim(), &service[..12])
+            .replace(text(release, "container-id").trim(), &container[..12]);
+        add_labels(&site, &labels, "w1", "drain").await;
+        settle().await;
+
+        expect(&site, &["apply"], 0).await;
+
+        site.on(
+            "w1",
+            "docker ps | grep ' tool$' && docker ps | grep ' db[.]1'",
+        )
+        .await;
+        let specs = "docker node inspect w1; docker service inspect --format '{{json .Spec}}' db";
+        let traces = "grep -E 'launchpad.(pin|stopped|runtime)|node.id=='";
+        site.on("m1", &format!("! ({specs}) | {traces}")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_misses_the_storage_that_its_backup_lists() {
+    for release in SINCE_0_9 {
+        let backup = backup_in(&sample(release, "backup-with-storage"));
+
+        let ran = expect(
+            &hosts(),
+            &["restore", "--dry-run", backup.to_str().unwrap()],
+            1,
+        )
+        .await;
+
+        assert_has(&ran.stderr, "`db`");
+        assert_has(&ran.stderr, "[local-volume]");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_restore_is_reported() {
+    for release in SINCE_0_9 {
+        let site = with_labels(&sample(release, "restoring.json"), "m1", "drain").await;
+
+        let ran = expect(&site, &["status"], 1).await;
+
+        assert_has(&ran.stdout, "the restore of the swarm has not finished");
+        expect(&site, &["apply"], 1).await;
+        site.on("m1", "docker node ls | grep m1 | grep Drain").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_time_of_a_patch_is_shown() {
+    for release in SINCE_0_9 {
+        let site = installed().await;
+        copy(&site, release, "patched", "w1", "/var/lib/launchpad").await;
+
+        let ran = expect(&site, &["patch", "--dry-run", "--output", "json"], 0).await;
+
+        let plan: serde_json::Value = ran.stdout.parse().unwrap();
+        let mut hosts = plan["updates"].as_array().unwrap().iter();
+        let worker = hosts.find(|it| it["host"] == "w1").unwrap();
+        assert_eq!(
+            worker["last_patch"].to_string(),
+            text(release, "patched").trim()
+        );
     }
 }

@@ -270,3 +270,9 @@ async fn plans_and_labels_of_0_7_0_still_work() {
 async fn plans_and_labels_of_0_8_0_still_work() {
     assert_plans_and_labels_work("0.8.0").await;
 }
+
+#[tokio::test(start_paused = true)]
+#[ignore = "slow"]
+async fn plans_and_labels_of_0_9_0_still_work() {
+    assert_plans_and_labels_work("0.9.0").await;
+}

@@ -339,7 +339,7 @@ mod tests {
         );
         let mut labels =
             Vec::from([STORED, RARE_KEYS, DEPENDENCY_KEYS, POD_KEYS].map(str::to_owned));
-        for release in ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"] {
+        for release in ["0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] {
             labels.push(
                 std::fs::read_to_string(format!("{samples}/{release}/downtime.json")).unwrap(),
             );

@@ -28,7 +28,7 @@ done <"$samples/changes.txt"
 jq -c . answers.json >"$samples/../clusters/$2.json"
 export MKE_BACKUP_PASSPHRASE=released
 "$launchpad" restore "$("$launchpad" backup)" --yes
-"$launchpad" backup --swarm --yes --backup-dir "$samples/../../../data/backups/$2"
+"$launchpad" backup --backup-dir "$samples/../../../data/backups/$2"
 # `./dev check` runs the tests as another user.
 chmod -R a+rX "$samples/../../../data/backups/$2"
 sed -i 's|hooks: {|&maintenance: {after: [test -e /ready]}, |' launchpad.yaml

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Saves what launchpad stores for a plain swarm: the plan of an install, a backup, the records of a patch and of a
-# restore, and the labels that interrupted and failed rolls leave.
+# restore, and the labels that interrupted and failed rolls and restores leave.
 # $1 the absolute path of a released binary, $2 the name of the release. Needs jq.
 set -eu
 launchpad=$1
@@ -49,7 +49,7 @@ jq -c . install.json >"$out/install.json"
 set_others pause
 on m1 docker service create --quiet --name web --replicas 2 nginx
 set_others active
-"$launchpad" backup --yes --skip-check clock-skew --backup-dir "$out/backup"
+"$launchpad" backup --skip-check clock-skew --backup-dir "$out/backup"
 
 # The labels of a node that is paused for the test with one replica.
 "$launchpad" roll --yes --reboot --skip-check clock-skew --only w1 &
@@ -59,9 +59,29 @@ until on m1 docker node inspect w1 | jq -ec '.[0].Spec | select(.Availability ==
 done
 wait $roll
 
+# A backup that lists local storage, and the labels of a turn that has pinned a service and stopped a container.
+set_others pause
+on m1 docker service create --quiet --name db --mount src=data,dst=/data nginx | cut -c 1-12 >"$out/service-id"
+set_others active
+on w1 docker run --quiet --detach --name tool nginx | cut -c 1-12 >"$out/container-id"
+"$launchpad" backup --skip-check clock-skew --backup-dir "$out/backup-with-storage"
+"$launchpad" roll --yes --reboot --skip-check clock-skew --only w1 &
+roll=$!
+until on m1 docker node inspect w1 |
+  jq -ec '.[0].Spec | select(.Availability == "drain") | .Labels | select(has("com.mirantis.launchpad.stopped"))' >"$out/pinned.json"; do
+  kill -0 $roll
+done
+wait $roll
+on m1 docker service rm db
+on w1 docker rm --force tool
+
+"$launchpad" patch --yes --skip-check clock-skew
+on w1 cat /var/lib/launchpad/patched >"$out/patched"
+rm -rf .mirantis-launchpad/cluster/toy/runs/*-patch-*
+
 # Simulated hosts always start the same kernel, so this reason survives the reboot.
 on w1 sh -c 'mkdir -p /boot && touch /boot/vmlinuz-99.1.0-1-amd64'
-"$launchpad" patch --yes --skip-check clock-skew
+"$launchpad" patch --yes --skip-check clock-skew || [ $? = 1 ]
 on w1 cat /var/lib/launchpad/reboot-reasons >"$out/reboot-reasons"
 # Commands and their output are most of a run, and have samples in `released-state`.
 grep -Ev '"(command-started|command-finished|output-line)"' .mirantis-launchpad/cluster/toy/runs/*-patch-*/events.jsonl >"$out/patch.jsonl"
@@ -88,7 +108,13 @@ on m1 docker service create --quiet --name uploads --constraint node.hostname==w
 labels w2 >"$out/unmounted.json"
 
 "$launchpad" reset --force --skip-check clock-skew
-"$launchpad" restore --yes --skip-check clock-skew "$out"/backup/*.gpg
+"$launchpad" restore --yes --skip-check clock-skew "$out"/backup/*.gpg &
+restore=$!
+until on m1 docker node inspect m1 2>/dev/null |
+  jq -ec '.[0].Spec.Labels | select(has("com.mirantis.launchpad.restoring-swarm"))' >"$out/restoring.json"; do
+  kill -0 $restore
+done
+wait $restore
 on m1 cat /var/lib/docker/swarm/launchpad-backup >"$out/launchpad-backup"
 sed -i -e "s/$(id -un)@$(uname -n)/user@machine/g" -e "s|$HOME|/home/user|g" "$out"/*.json*
 # `./dev check` runs the tests as another user.
