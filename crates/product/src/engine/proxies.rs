@@ -34,10 +34,10 @@ pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resu
     for answer in answers.await.into_iter().flatten() {
         found.extend(answer?);
     }
-    match found.is_empty() {
-        true => Ok(()),
-        false => cx.enforce(None, failure(run, &found)),
+    if found.is_empty() {
+        return Ok(());
     }
+    cx.enforce(None, failure(run, &found))
 }
 
 /// Returns whether the engine of a host has started with the drop-in for `environment`.

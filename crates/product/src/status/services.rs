@@ -10,7 +10,6 @@ use crate::diagnosis::hint::slow_hint;
 use crate::facts::LABEL_MOUNTS;
 use crate::run::{Hosts, lock};
 use crate::swarm::unlisted_nodes::host_of;
-use crate::workloads::data::tie::Storage;
 use crate::workloads::outages::Outage;
 use crate::workloads::shortages::{Lacking, Pinned, Unfinished};
 use crate::workloads::text::list;
@@ -127,13 +126,7 @@ fn moved(survey: &Survey, problems: &mut Problems<'_>) {
              in `spec.update.ignoreWorkloads`",
             rig::shell::show([moved.service.as_str()])
         );
-        // Many services bind a path that they only read, such as /etc/localtime, without saying so.
-        let is_volume = |storage| matches!(storage, &Storage::Volume(_));
-        problems.push(if moved.storage.iter().any(is_volume) {
-            CheckId::LocalVolume.error(None, message, hint)
-        } else {
-            CheckId::LocalVolume.warning(None, message, hint)
-        });
+        problems.push(CheckId::LocalVolume.error(None, message, hint));
     }
 }
 

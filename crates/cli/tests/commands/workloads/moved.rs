@@ -49,10 +49,21 @@ async fn a_service_that_has_left_a_dead_engine_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bind_mount_only_warns() {
+async fn a_bind_mount_counts_like_a_volume() {
     let site = moved_with("mkdir /srv/db", "--mount type=bind,src=/srv/db,dst=/data").await;
 
-    let status = site.expect("status", 0).await.stdout;
+    let status = site.expect("status", 1).await.stdout;
+
+    assert_has(&status, "`db` has moved from w1 to m1");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_move_is_found_among_hundreds_of_services() {
+    let site = moved_with("true", VOLUME).await;
+    let crowd = "for n in $(seq 200); do docker service create --detach --replicas 0 --name s$n nginx; done";
+    site.on("m1", crowd).await;
+
+    let status = site.expect("status", 1).await.stdout;
 
     assert_has(&status, "`db` has moved from w1 to m1");
 }
@@ -63,6 +74,7 @@ async fn a_service_without_own_data_may_move() {
     for (prepare, mount) in [
         (nfs, VOLUME),
         ("true", "--mount type=volume,src=data,dst=/data,readonly"),
+        ("mkdir /etc/db", "--mount type=bind,src=/etc/db,dst=/data"),
     ] {
         let site = moved_with(prepare, mount).await;
 

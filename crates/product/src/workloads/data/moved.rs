@@ -99,8 +99,9 @@ async fn local_storage(
         storage.extend(volumes.local.into_iter().map(Storage::Volume));
     }
     let sources = spec.writable_bind_sources();
+    // Many services bind settings such as /etc/localtime without saying that they only read them.
     let paths: Paths = sources
-        .filter(|path| may_hold_data(path))
+        .filter(|path| may_hold_data(path) && !path.starts_with("/etc/"))
         .map(str::to_owned)
         .collect();
     if !paths.is_empty() {

@@ -3,7 +3,7 @@
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
 #    `incomplete` to add all specifications, but of more than 200 services, only the tasks of those that may lack some,
-#      or keep crashing
+#      keep crashing, or have one replica with mounts
 set -eu
 detail=$1
 services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
@@ -12,7 +12,8 @@ services=$(printf '%s\n' "$services" | sed '/^service [^ ]* ucp-[^ ]* global .*u
 printf '%s\n' "$services"
 ids=$(printf '%s\n' "$services" | cut -d ' ' -f 2)
 # shellcheck disable=SC2086 # one word for each id
-[ "$detail" = tasks ] || docker service inspect --format 'rules {{json .}}' $ids
+[ "$detail" = tasks ] || rules=$(docker service inspect --format 'rules {{json .}}' $ids)
+[ "$detail" = tasks ] || printf '%s\n' "$rules"
 if [ "$detail" = incomplete ]; then
   # The counts of a global service omit the tasks that are not replaced. Any count includes a task that is about to crash.
   if [ "$(printf '%s\n' "$ids" | wc -l)" -gt 200 ]; then
@@ -22,6 +23,9 @@ if [ "$detail" = incomplete ]; then
       'http://localhost/tasks?filters=%7B%22desired-state%22%3A%5B%22shutdown%22%5D%7D')
     crashing=$(printf '%s\n' "$ended" | grep -oE '"ServiceID":"[a-z0-9]+"|"State":"failed"' |
       awk -F '"' '$2 == "ServiceID" { id = substr($4, 1, 12) } $2 == "State" && ++failed[id] == 3 { print id }')
+    mounting=$(printf '%s\n' "$rules" | sed -n '/"Mounts":.*"Replicas":1}/s/^rules {"ID":"\([a-z0-9]*\)".*/\1/p' | cut -c 1-12)
+    # shellcheck disable=SC2086 # one word for each id
+    ids=$(printf '%s\n' $ids $mounting | sed '/^$/d' | sort -u)
     for id in $crashing; do
       # An agent of MKE is not listed, and a service may have been removed.
       case $services in *"service $id "*) ids=$(printf '%s\n' "$ids" "$id" | sed '/^$/d' | sort -u) ;; esac

@@ -32,7 +32,8 @@ pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
 pub(crate) enum Detail {
     Tasks,
     Specs,
-    /// Like `Specs`, but in a large swarm, with the tasks only of the services that may lack replicas.
+    /// Like `Specs`, but in a large swarm, with the tasks only of the services that may lack replicas or have
+    /// left their data.
     Incomplete,
 }
 
