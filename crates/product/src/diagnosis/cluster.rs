@@ -7,10 +7,9 @@ use super::hint::run_hint;
 use crate::archive::stored_backup::{Part, SWARM_ADDRESS};
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
-use crate::restore::restore_swarm::needs_restart;
 use crate::run::Hosts;
 use crate::run::cluster::Mke;
-use crate::run::marker::{Mark, Marker};
+use crate::run::marker::{Mark, Marker, awaits_restart};
 use crate::run::situation::{Data, ForcedBy, Situation, Swarm};
 use crate::swarm::checks::is_unresponsive;
 use crate::swarm::majority::{self, Leaderless};
@@ -196,7 +195,7 @@ pub(super) fn unfinished_swarm_restore(hosts: &Hosts) -> Option<Finding> {
     let is_plain = !hosts.run.has(Stack::Mke);
     let (id, _) = hosts
         .facts()
-        .find(|(_, facts)| facts.swarm.is_being_restored || is_plain && needs_restart(facts))?;
+        .find(|(_, facts)| facts.swarm.is_being_restored || is_plain && awaits_restart(facts))?;
     let reset = hosts.run.config.command_line(Suggest::Reset);
     let hint = format!(
         "run the same `restore` command again. To abandon it instead, run `{reset}`, which dissolves the swarm on all hosts"

@@ -23,7 +23,7 @@ use crate::recovery::forced_engine::{self, Forcing};
 use crate::restore::inspect_restore;
 use crate::restore::read;
 use crate::restore::validate_restore::restores_swarm;
-use crate::run::marker::Marker;
+use crate::run::marker::{Marker, awaits_restart};
 use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
@@ -93,17 +93,11 @@ pub(crate) fn unfinished(hosts: &Hosts, backup: &VerifiedBackup) -> Option<HostI
     let cluster = &hosts.cluster;
     let is_restored = cluster.swarm_id.as_ref()?.get() == Some(backup.swarm()?);
     let has_old_managers = !cluster.old_managers().listed.is_empty();
-    let is_unfinished = |leader: &HostId| has_old_managers || needs_restart(&hosts[*leader].facts);
+    let is_unfinished = |leader: &HostId| has_old_managers || awaits_restart(&hosts[*leader].facts);
     if !hosts.run.restores_swarm() || !is_restored {
         return None;
     }
     cluster.leader.filter(is_unfinished)
-}
-
-/// Returns whether a restored manager has not been restarted since it was forced.
-pub(crate) fn needs_restart(facts: &Facts) -> bool {
-    let mut nodes = facts.nodes.values();
-    facts.swarm.is_being_restored || nodes.any(|node| Marker::RestoringSwarm.on(node).is_some())
 }
 
 /// Returns the manager with the address of the backed-up one. The swarm keeps that address even if it is
@@ -232,7 +226,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
             let why = "an earlier run has forced the swarm";
             let old = hosts.cluster.old_managers().listed.iter();
             let old = Vec::from_iter(old.cloned().map(Resource::Node));
-            let step = if needs_restart(&hosts[leader].facts) {
+            let step = if awaits_restart(&hosts[leader].facts) {
                 Step::new(leader, change(Extent::Finish), why, Disruption::Restart)
                     .doing([phase::Effect::RestartsForced])
             } else {
@@ -254,7 +248,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
 
     fn predict(&self, step: &Step<&Restore>, hosts: &mut Hosts) {
         let facts = &mut hosts[step.host].facts;
-        if matches!(step.change.extent, Extent::Whole) || needs_restart(facts) {
+        if matches!(step.change.extent, Extent::Whole) || awaits_restart(facts) {
             facts.engine.started = Some(Known::AfterApply);
         }
         let Facts { swarm, nodes, .. } = facts;
@@ -292,7 +286,7 @@ impl Phase<ClusterDomain> for RestoreSwarm {
             .await?;
         let now = forced_engine::refreshed(cx, hosts, id).await?;
         let facts = now[id].facts.clone();
-        if needs_restart(&facts) {
+        if awaits_restart(&facts) {
             hold(cx, id, &facts, &self.backup).await?;
             Box::pin(forced_engine::restart(cx, id, hosts, Vec::new())).await?;
             forced_engine::confirm(cx, id, &facts).await?;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::facts::Node;
+use crate::facts::{Facts, Node};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Marker {
@@ -86,6 +86,12 @@ impl Marker {
             .filter_map(move |node| self.on(node))
             .flat_map(|ids| ids.split(','))
     }
+}
+
+/// Returns whether a restored manager has not been restarted since it was forced.
+pub(crate) fn awaits_restart(facts: &Facts) -> bool {
+    let mut nodes = facts.nodes.values();
+    facts.swarm.is_being_restored || nodes.any(|node| Marker::RestoringSwarm.on(node).is_some())
 }
 
 #[cfg(test)]
