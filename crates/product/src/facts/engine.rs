@@ -35,6 +35,9 @@ pub struct Engine {
     /// The start time in microseconds since boot, or since the Unix epoch with OpenRC. Changes with
     /// every restart.
     pub started: Option<Known<u64>>,
+    /// The start time in Unix seconds, by the clock of the host.
+    #[serde(skip)]
+    pub started_at: Option<f64>,
     /// The uptime of the engine.
     #[serde(skip)]
     pub age_seconds: Option<f64>,

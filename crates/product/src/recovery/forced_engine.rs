@@ -11,6 +11,7 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
+use super::stale_tasks;
 use crate::check_id::CheckId;
 use crate::discovery::{gather, poll_facts};
 use crate::engine::failed_start;
@@ -96,7 +97,8 @@ pub(crate) async fn restart(
     stops.start(cx, &after).await
 }
 
-/// Requires the gossip of a forced manager, and ends the pause that an interrupted restart has left.
+/// Requires the gossip of a forced manager, ends the pause that an interrupted restart has left, and
+/// replaces the tasks that the restart has damaged.
 pub(crate) async fn confirm(
     cx: &Context<ClusterDomain>,
     id: HostId,
@@ -122,7 +124,8 @@ pub(crate) async fn confirm(
         cx.enforce(id, CheckId::OverlayNetwork.failure(failure.or_hint(hint)))?;
     }
     let manager = cx.run.manager(id)?;
-    nodes::change(cx, id, own_node(facts)?, &manager, &Change::Unpause).await
+    nodes::change(cx, id, own_node(facts)?, &manager, &Change::Unpause).await?;
+    Box::pin(stale_tasks::remove(cx, id)).await
 }
 
 /// Returns whether a manager is not known to listen for gossip.

@@ -124,6 +124,7 @@ pub(super) fn engine(facts: &mut Facts, part: &impl Fn(&str) -> Part) {
             .get("ActiveState")
             .is_some_and(|state| state == "activating"),
         needs_restart: state == EngineState::Running && needs_restart(facts, &part, started, times),
+        started_at: times.map(|times| times.started),
         age_seconds: times.map(|times| times.now - times.started),
         state,
         version,

@@ -378,6 +378,13 @@ impl Container {
         (id.len() == TASK_ID && id.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(id)
     }
 
+    /// Returns whether it is one of the operator's tasks, and has not ended.
+    pub(crate) fn is_pending_or_running_task(&self) -> bool {
+        self.task().is_some()
+            && !self.origin.is_vendor()
+            && (self.runs() || self.status == "Created")
+    }
+
     /// Returns whether neither an orchestrator nor the agent of MKE looks after it.
     pub(crate) fn is_standalone(&self) -> bool {
         self.task().is_none() && !self.name.starts_with(POD_PREFIX) && self.origin != Origin::Mke
