@@ -135,6 +135,7 @@ impl Turn {
         if let Some(Outage { pins, stops, .. }) = &mut outage {
             Box::pin(pins.restore(cx)).await?;
             Box::pin(stops.start(cx, hosts)).await?;
+            Box::pin(stops.replace_stale_tasks(cx, hosts)).await?;
         }
         let since = Instant::now();
         if let Some(progress) = &mut self.progress {

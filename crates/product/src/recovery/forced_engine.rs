@@ -11,7 +11,6 @@ use std::time::Duration;
 use phase::{Context, Failure, HostId, Polled, Polling};
 use rig::{Command, Effect};
 
-use super::stale_tasks;
 use crate::check_id::CheckId;
 use crate::discovery::{gather, poll_facts};
 use crate::engine::failed_start;
@@ -23,7 +22,7 @@ use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
 use crate::workloads::read::containers::Container;
-use crate::workloads::stops::Stops;
+use crate::workloads::stops::{Stops, stale_tasks};
 
 const FORCE: &str = include_str!("force_swarm.sh");
 

@@ -9,7 +9,6 @@ pub(crate) mod inspect_raft;
 mod mke_store;
 pub(crate) mod probe_lost_managers;
 pub(crate) mod rejoin_managers;
-mod stale_tasks;
 pub(crate) mod validate_recovery;
 mod wait;
 pub(crate) mod wait_for_mke;

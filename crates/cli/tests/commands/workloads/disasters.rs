@@ -132,7 +132,7 @@ async fn autolock_refuses_a_backup_and_with_mke_the_other_parts_need_the_overrid
 async fn a_recovery_removes_a_task_whose_start_the_restart_has_interrupted() {
     let site = swarm(MANAGERS).await;
     create_web(&site).await;
-    // Simulated tasks start at once, so this container stands in for one that was only created.
+    // Simulated tasks start at once, so this container represents one that was only created.
     let create = "docker create --name api.1.33c2l4gtb2lgjp3lb3b9auo9y nginx && \
                   docker create --name spare nginx";
     site.on("m1", create).await;

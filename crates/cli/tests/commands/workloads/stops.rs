@@ -26,6 +26,21 @@ async fn tasks_get_their_grace_periods_and_return_without_a_drain() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_task_whose_start_a_restart_has_interrupted_is_removed() {
+    let mut site = swarm(TWO).await;
+    site.edits.extend([DEBUG, UNDRAINED]);
+    // Simulated tasks start at once, so this container represents one that was only created.
+    let create = "docker create --name api.1.33c2l4gtb2lgjp3lb3b9auo9y nginx";
+    site.on("w1", create).await;
+
+    site.expect("roll --yes --only w1 -- true", 0).await;
+    site.on("w1", "docker ps --all | grep api.1").await;
+
+    site.expect("apply --yes --only w1", 0).await;
+    site.on("w1", "! docker ps --all | grep api.1").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_the_containers_that_the_engine_has_stopped_are_started() {
     let site = swarm(TWO).await;
     let script = "run='docker run --detach --name'; $run tool nginx; $run retried --restart on-failure \

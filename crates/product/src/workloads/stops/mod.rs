@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `tasks` | gives tasks their grace periods; starts `on-failure` services again |
 //! | `containers` | starts the containers that have no restart policy |
+//! | `stale_tasks` | replaces the tasks that have started without their secrets |
 //!
 //! What ran is stored with the node before it stops, so that a kill loses nothing.
 
 mod containers;
+pub(crate) mod stale_tasks;
 mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -221,6 +223,24 @@ impl Stops {
             &mut self.starts,
         )
         .await
+    }
+
+    /// Replaces the tasks that a restart of the engine has caught while they were starting.
+    pub(crate) async fn replace_stale_tasks(
+        &self,
+        cx: &Context<ClusterDomain>,
+        hosts: &Hosts,
+    ) -> Result<(), Failure> {
+        let Subject {
+            host, interruption, ..
+        } = self.subject;
+        let has_tasks = matches!(interruption, Interruption::Command | Interruption::Restart);
+        let age = hosts[host].facts.engine.age_seconds;
+        let has_restarted = age.is_some_and(|age| age < self.admitted.elapsed().as_secs_f64());
+        if has_tasks && has_restarted {
+            stale_tasks::remove(cx, host).await?;
+        }
+        Ok(())
     }
 
     /// Waits until the containers stay up, and removes the record.

@@ -1,8 +1,8 @@
-//! Replaces the tasks whose start the restart of a forced engine has interrupted.
+//! Replaces the tasks whose start a restart of their engine has interrupted.
 //!
-//! Forcing a swarm starts new tasks, and the restart follows within a second. The engine does not
-//! store the secrets and configs of a container until it has started it, so the next engine starts
-//! that container without them, and reports the task as running.
+//! The engine does not store the secrets and configs of a container until it has started it, so the
+//! next engine starts that container without them, and reports the task as running. This is likely in
+//! a recovery, because forcing a swarm starts new tasks, and the restart follows within a second.
 
 use jiff::Timestamp;
 use phase::{Context, Failure, HostId};
@@ -14,7 +14,7 @@ use crate::run::retry::retry;
 use crate::workloads::read::containers::{self, Container};
 
 /// Removes the containers of tasks that are older than their engine. The swarm replaces them.
-pub(super) async fn remove(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
+pub(crate) async fn remove(cx: &Context<ClusterDomain>, id: HostId) -> Result<(), Failure> {
     const TITLE: &str = "replace the tasks that have missed their secrets";
     let run = &*cx.run;
     let attempt = || async {
