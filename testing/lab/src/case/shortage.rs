@@ -107,8 +107,8 @@ async fn no_room(test: &mut TestContext, path: &str) -> Result<()> {
         within: PROBED,
         says: &[
             &address,
-            "0.5 GB of free disk under /var/lib/docker",
-            "has 0.3 GB",
+            "500.0 MB of free disk under /var/lib/docker",
+            "has 314.6 MB",
             "free disk space there",
         ],
         never_says: &[],
