@@ -36,10 +36,20 @@ pub(crate) async fn swarm(test: &mut TestContext) -> Result<()> {
 
     let config = config.with_host(&site.home, "mcrConfig", json!({ "debug": true }));
     kill_while_stopping(test, &mut site, &config).await?;
-    site.check(test, 2).await.context("after a killed run")?;
+    // The repetition returns the node before it drains it again, and the database may start in between.
+    let starts = site
+        .home
+        .sh(&format!("grep -c started {DATA}/history"))
+        .await?;
+    let stops = if starts.text() == "4" { 3 } else { 2 };
+    site.check(test, stops)
+        .await
+        .context("after a killed run")?;
 
     without_placement(test, &mut site, &config).await?;
-    site.check(test, 3).await.context("after a skipped host")
+    site.check(test, stops + 1)
+        .await
+        .context("after a skipped host")
 }
 
 /// Deploys the stack again during the turn of the database's node, which removes the pins.
