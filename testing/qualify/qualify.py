@@ -90,6 +90,8 @@ def start(arguments: argparse.Namespace) -> Qualification:
     steps = [step for step in STEPS if arguments.targets or step not in UPGRADE_STEPS]
     kinds = [f"{row['role']} ({row['os']})" for row in rows]
     state = State(name, steps, kinds, arguments.targets, upgrade_flags, launchpad.skipped_checks)
+    # launchpad generates no key for an unattended backup outside its own directory.
+    launchpad.variables["MKE_BACKUP_PASSPHRASE"] = secrets.token_hex(16)
     directory.create()
     directory.save(launchpad, state)
     return Qualification(launchpad, directory, state)
