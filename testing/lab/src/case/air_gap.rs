@@ -60,6 +60,8 @@ async fn install(test: &mut TestContext) -> Result<(Vec<Host>, Config)> {
 async fn apply(test: &mut TestContext, config: &Config, done: &str) -> Result<()> {
     let path = test.save(config)?;
     let bundle = test.lab.dir().join("bundle.tar");
+    // `bundle` does not replace one with other packages.
+    crate::cache::remove(&bundle)?;
     let file = bundle.display().to_string();
     let mut arguments = vec!["bundle", "-c", &path, "--out", &file];
     let mut from = Vec::new();
