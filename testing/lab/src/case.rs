@@ -112,15 +112,6 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(again::run(test)),
     },
     Case {
-        name: "upgrade",
-        about: "a changed data-root is refused; upgrades with a stopped and a lost manager keep the cluster",
-        hosts: &["m1", "m2", "m3", "w1", "w2"],
-        flavour: Flavour::Bare,
-        from: State::Bare,
-        leaves: State::Used,
-        run: |test| Box::pin(upgrade::run(test)),
-    },
-    Case {
         name: "secrets",
         about: "an install and a reboot with a sudo password; passwords reach only the programs that need them",
         hosts: &["m1", "w1"],
@@ -689,6 +680,15 @@ const CASES: &[Case] = &[
         run: |test| Box::pin(upgrade::healthy(test)),
     },
     Case {
+        name: "hard/degraded-upgrade",
+        about: "a changed data-root is refused; upgrades with a stopped and a lost manager keep the cluster",
+        hosts: &["m1", "m2", "m3", "w1", "w2"],
+        flavour: Flavour::Bare,
+        from: State::Bare,
+        leaves: State::Used,
+        run: |test| Box::pin(upgrade::run(test)),
+    },
+    Case {
         name: "hard/power-cut",
         about: "the leader loses its power while its engine is upgraded",
         hosts: &["m1", "m2", "m3", "w1", "w2"],
@@ -1001,7 +1001,12 @@ impl fmt::Display for Outcome {
 const HARD: &str = "hard/";
 
 /// The name prefixes of the slow test cases that need no hosts with rpm.
-const WITHOUT_RPM: [&str; 3] = ["hard/state-", "hard/patch-real", "hard/upkeep"];
+const WITHOUT_RPM: [&str; 4] = [
+    "hard/state-",
+    "hard/patch-real",
+    "hard/upkeep",
+    "hard/degraded-upgrade",
+];
 
 /// Returns the named test cases, or the CI set if `names` is empty. `hard` selects all hard ones.
 pub(crate) fn select(names: &[String]) -> Result<Vec<&'static Case>> {

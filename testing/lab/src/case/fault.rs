@@ -123,7 +123,7 @@ END
     },
     Fault {
         name: "worker-left-drained",
-        case: "upgrade",
+        case: "hard/degraded-upgrade",
         moment: "after-engines",
         about: "a worker takes no work after the upgrade of its engine",
         sign: "the nodes of the swarm",
@@ -132,7 +132,7 @@ END
     },
     Fault {
         name: "volume-lost",
-        case: "upgrade",
+        case: "hard/degraded-upgrade",
         moment: "after-data-root",
         about: "a worker loses a volume",
         sign: "the node id and the volume of w1",
@@ -254,7 +254,7 @@ END
     },
     Fault {
         name: "majority-lost",
-        case: "upgrade",
+        case: "hard/degraded-upgrade",
         moment: "manager-stopped",
         about: "the running managers are restarted while the third is down",
         sign: "the majority was lost",

@@ -22,7 +22,7 @@ macro_rules! rows {
     )*};
 }
 
-// The sample for CI.
+// The sample for the slow tests.
 rows! {
     #[ignore = "slow"]
     installer_needs_more_memory:       ["--force-minimums"];
