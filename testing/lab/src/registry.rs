@@ -19,7 +19,7 @@ const LAYER: &str = "application/vnd.docker.image.rootfs.diff.tar.gzip";
 
 /// A single-layer image.
 pub(crate) struct Image {
-    tar: Vec<u8>,
+    tar: Blob,
     entrypoint: Vec<String>,
     /// Whether `UCP_IMAGE` is set to the image reference, for containers that cannot query an engine.
     has_image_variable: bool,
@@ -52,7 +52,7 @@ impl Image {
         }
         let tar = builder.into_inner().context("cannot pack an image")?;
         Ok(Self {
-            tar,
+            tar: Blob::new(tar),
             entrypoint: entrypoint.iter().map(|word| (*word).to_owned()).collect(),
             has_image_variable: false,
         })
@@ -82,7 +82,7 @@ impl Image {
                 "Env": environment,
                 "Labels": { "lab.reference": reference },
             },
-            "rootfs": { "type": "layers", "diff_ids": [digest(&self.tar)] },
+            "rootfs": { "type": "layers", "diff_ids": [self.tar.digest] },
         })
         .to_string()
         .into_bytes()
@@ -98,8 +98,19 @@ fn entry(kind: tar::EntryType, mode: u32, size: u64) -> tar::Header {
     header
 }
 
-fn digest(bytes: &[u8]) -> String {
-    format!("sha256:{}", hex::encode(Sha256::digest(bytes)))
+/// Content with its digest, which is computed once because dozens of references share a layer.
+struct Blob {
+    bytes: Bytes,
+    digest: String,
+}
+
+impl Blob {
+    fn new(bytes: Vec<u8>) -> Self {
+        Self {
+            digest: format!("sha256:{}", hex::encode(Sha256::digest(&bytes))),
+            bytes: bytes.into(),
+        }
+    }
 }
 
 pub(crate) struct Registry {
@@ -137,20 +148,20 @@ impl Registry {
 
     /// Stores an image under references like `mirantis/ucp:3.8.8`.
     pub(crate) async fn push(&mut self, image: &Image, references: &[String]) -> Result<()> {
-        let layer = Bytes::from(gzip(&image.tar)?);
+        let layer = Blob::new(gzip(&image.tar.bytes)?);
         for reference in references {
             let (repository, tag) = reference
                 .rsplit_once(':')
                 .with_context(|| format!("no tag in `{reference}`"))?;
-            let config = Bytes::from(image.config(reference));
+            let config = Blob::new(image.config(reference));
             let manifest = json!({
                 "schemaVersion": 2,
                 "mediaType": MANIFEST,
                 "config": part(CONFIG, &config),
                 "layers": [part(LAYER, &layer)],
             });
-            self.upload(repository, layer.clone()).await?;
-            self.upload(repository, config).await?;
+            self.upload(repository, &layer).await?;
+            self.upload(repository, &config).await?;
             let path = format!("/v2/{repository}/manifests/{tag}");
             let body = Bytes::from(manifest.to_string());
             let answer = self.send(Method::PUT, &path, Some(MANIFEST), body).await?;
@@ -159,8 +170,8 @@ impl Registry {
         Ok(())
     }
 
-    async fn upload(&mut self, repository: &str, blob: Bytes) -> Result<()> {
-        let digest = digest(&blob);
+    async fn upload(&mut self, repository: &str, blob: &Blob) -> Result<()> {
+        let Blob { bytes, digest } = blob;
         let path = format!("/v2/{repository}/blobs/{digest}");
         let found = self.send(Method::HEAD, &path, None, Bytes::new()).await?;
         if found.status() == StatusCode::OK {
@@ -180,7 +191,7 @@ impl Registry {
         let separator = if location.contains('?') { '&' } else { '?' };
         let path = format!("{location}{separator}digest={digest}");
         let kind = Some("application/octet-stream");
-        let answer = self.send(Method::PUT, &path, kind, blob).await?;
+        let answer = self.send(Method::PUT, &path, kind, bytes.clone()).await?;
         expect(&answer, StatusCode::CREATED, repository)
     }
 
@@ -208,8 +219,8 @@ impl Registry {
     }
 }
 
-fn part(kind: &str, blob: &[u8]) -> serde_json::Value {
-    json!({ "mediaType": kind, "size": blob.len(), "digest": digest(blob) })
+fn part(kind: &str, blob: &Blob) -> serde_json::Value {
+    json!({ "mediaType": kind, "size": blob.bytes.len(), "digest": blob.digest })
 }
 
 fn expect(answer: &Response<Bytes>, wanted: StatusCode, what: &str) -> Result<()> {
@@ -242,10 +253,10 @@ mod tests {
         };
         let first = make().unwrap();
 
-        assert_eq!(first.tar, make().unwrap().tar);
+        assert_eq!(first.tar.digest, make().unwrap().tar.digest);
 
         std::fs::write(&file, "two").unwrap();
-        assert_ne!(first.tar, make().unwrap().tar);
+        assert_ne!(first.tar.digest, make().unwrap().tar.digest);
     }
 
     #[test]
@@ -255,7 +266,8 @@ mod tests {
         let config: serde_json::Value =
             serde_json::from_slice(&image.config("mirantis/ucp:3.8.8")).unwrap();
 
-        assert_eq!(config["rootfs"]["diff_ids"][0], digest(&image.tar));
+        let layer = format!("sha256:{}", hex::encode(Sha256::digest(&image.tar.bytes)));
+        assert_eq!(config["rootfs"]["diff_ids"][0], layer);
         assert_eq!(config["config"]["Entrypoint"][0], "/ucp");
     }
 }

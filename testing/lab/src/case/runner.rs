@@ -39,8 +39,10 @@ pub(crate) async fn run_faults(
     let mut test = TestContext::new(lab);
     let mut outcomes = Vec::new();
     for fault in faults {
-        // A fault may have broken a service.
-        test.lab.renew().await?;
+        // The previous fault may have broken a service.
+        if !outcomes.is_empty() {
+            test.lab.renew().await?;
+        }
         let case = by_name(fault.case)?;
         test.say(format!("fault {} in test case {}", fault.name, case.name));
         test.fault = Some(fault);
