@@ -61,7 +61,7 @@ fn base64_inside(value: &str, offset: usize) -> String {
 }
 
 fn contains(bytes: &[u8], wanted: &[u8]) -> bool {
-    !wanted.is_empty() && bytes.windows(wanted.len()).any(|window| window == wanted)
+    !wanted.is_empty() && memchr::memmem::find(bytes, wanted).is_some()
 }
 
 /// The part of a process that exposed a secret.
