@@ -40,6 +40,9 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let sent = (sent()? - before) / 1_000_000;
     applied.expect(0)?;
     test.say(format!("{sent} MB were sent to {} hosts", hosts.len()));
+    test.check(sent >= SIZE, || {
+        format!("the count of {sent} MB misses the upload of {SIZE} MB")
+    });
     test.check(sent <= SIZE * 12 / 10, || {
         format!("an archive of {SIZE} MB was sent more than once: {sent} MB")
     });
