@@ -196,7 +196,7 @@ impl Upgrade for RestartMcr {
         }
     }
 
-    /// [`does_not_start`] has restored the settings. A pinned database would otherwise stay down.
+    /// `does_not_start` has restored the settings. A pinned database would otherwise stay down.
     async fn revert(
         cx: &Context<ClusterDomain>,
         id: HostId,
