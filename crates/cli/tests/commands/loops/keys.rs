@@ -71,7 +71,7 @@ const LATER: Response =
 #[rustfmt::skip]
 pub(crate) const ROWS: &[Row] = &[
     row("document.kind", Json(r#""mke+msr""#), Nothing("it describes the file")),
-    row("metadata.name", Json(r#""renamed""#), Warning(Sets("name: trial"))).refusable(),
+    row("metadata.name", Json(r#""renamed""#), Refusal("[cluster-name]")).refusable(),
     row("spec.hosts", With(|draft| draft.add("worker")), Rehearsed(Sets("10.0.0.5"))),
     row("spec.msr", With(|draft| draft.add("msr")), Rehearsed(Sets("10.0.0.5"))),
     row("cluster.prune", With(prune_worker), Named(Lacks("10.0.0.3"))),
