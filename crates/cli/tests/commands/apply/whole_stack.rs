@@ -11,7 +11,7 @@ use crate::mke::settings::{create_config, license};
 use crate::msr::lifecycle::authority;
 use crate::msr::storage::{NFS, assert_volume};
 use crate::recovery::restore::Backup;
-use crate::site::in_use::{SITE_KEYS, start_workloads};
+use crate::site::in_use::{SITE_KEYS, start_edited_workloads};
 use crate::site::{CHANNELS, Site, assert_has, settle};
 use crate::{Ran, run, shrink_images};
 
@@ -20,6 +20,13 @@ const WINDOWS: &str = "w3";
 const SPARE: [&str; 3] = ["r4", "r5", "r6"];
 /// The hosts with internet access: Linux and Windows.
 const CONNECTED: [&str; 2] = ["w8", "w9"];
+/// The registry of the site. Only the workloads use it.
+const REGISTRY: &str = "registry.site";
+/// `status` fails for a service that never stays up, unless the file accepts that.
+const CRASH_LOOP: (&str, &str) = (
+    "cluster:",
+    "update: {ignoreWorkloads: [looping]}\n  cluster:",
+);
 
 #[tokio::test(start_paused = true)]
 #[ignore = "takes minutes"]
@@ -52,6 +59,28 @@ async fn collect(site: &Site) -> (TempDir, String) {
     .await
 }
 
+fn add_registry(site: &Site) {
+    site.fleet.add_registry(REGISTRY);
+    site.fleet.world(|world| {
+        // Hosts that are cut off reach only the sites in this list.
+        world.network.proxies.insert(REGISTRY.to_owned());
+        let registries = &mut world.engines.registries;
+        let mut images = registries.registry("docker.io").repositories.clone();
+        images.insert("windows/nginx".to_owned(), images["library/nginx"].clone());
+        registries.registry(REGISTRY).repositories = images;
+    });
+}
+
+/// Gives a service an image from the site's registry, and keeps it on the system of that image.
+fn use_registry(line: &str) -> String {
+    if line.contains("os==windows") {
+        return line.replace("nginx", &format!("{REGISTRY}/windows/nginx"));
+    }
+    let prefix = format!("--constraint node.platform.os==linux {REGISTRY}/library");
+    line.replace("nginx", &format!("{prefix}/nginx"))
+        .replace("busybox", &format!("{prefix}/busybox"))
+}
+
 impl Stack {
     async fn install() -> Self {
         let site = Site::describe(1, &HOSTS, &[&SPARE[..], &CONNECTED].concat());
@@ -61,7 +90,7 @@ impl Stack {
             }
         });
         site.cluster = "prune: true";
-        site.edits = vec![NFS, ("cluster:", SITE_KEYS)];
+        site.edits = vec![NFS, ("cluster:", SITE_KEYS), CRASH_LOOP];
         shrink_images(&site.fleet);
         install_engine(&site.fleet, site.id(CONNECTED[0]), site.channel).await;
         install_windows_engine(&site.fleet, site.id(CONNECTED[1])).await;
@@ -73,7 +102,8 @@ impl Stack {
             .await;
 
         settle().await;
-        start_workloads(&site.fleet, site.id("m1")).await;
+        add_registry(&site);
+        start_edited_workloads(&site.fleet, site.id("m1"), use_registry).await;
         Self {
             site,
             bundle,
@@ -159,7 +189,8 @@ impl Stack {
         );
 
         prune_images(site, &["r1", "r2", "r3"]).await;
-        let partial = site.expect("backup", 0).await;
+        let partial = site.expect("backup", 1).await;
+        assert_has(&partial.stderr, "[backup-incomplete]");
         assert_has(
             &site.expect_after(partial, "status --all", 0).await.stdout,
             "[backup-contents]",

@@ -53,6 +53,15 @@ impl Site {
 /// Starts the workloads, and waits until they have a history. Some are processes, so the fleet can no
 /// longer be shared.
 pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
+    start_edited_workloads(fleet, manager, str::to_owned).await;
+}
+
+/// Like [`start_workloads`], with `edit` applied to each line of the script that creates the services.
+pub(crate) async fn start_edited_workloads(
+    fleet: &Fleet,
+    manager: HostId,
+    edit: fn(&str) -> String,
+) {
     fleet.kubernetes(manager, |kubernetes| {
         pods().into_iter().for_each(|one| kubernetes.run(one))
     });
@@ -64,7 +73,7 @@ pub(crate) async fn start_workloads(fleet: &Fleet, manager: HostId) {
     let lines = SERVICES
         .lines()
         .filter(|line| has_mke || !line.contains(" ucp-"));
-    let mut script = Vec::from_iter(lines).join("\n");
+    let mut script = Vec::from_iter(lines.map(edit)).join("\n");
     if !has_mke && !has_workers {
         script = script.replace("on worker", "on manager");
     }
