@@ -1,4 +1,4 @@
-//! The answer of [`test_container_start`](crate::Platform::test_container_start).
+//! The answer of [`test_container_start`](crate::platform::SystemOps::test_container_start).
 
 /// The runtime looks for the program last, so this error shows that everything else has worked. The
 /// exit status does not: it is also 127 if the runtime itself is missing.
