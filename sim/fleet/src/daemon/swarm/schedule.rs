@@ -87,20 +87,27 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
         Some(count) => Vec::from_iter((1..=count).map(|slot| (Some(slot), None))),
         None => Vec::from_iter(candidates(state, service, now).map(|node| (None, Some(&node.id)))),
     };
+    let is_lost = |task: &Task| {
+        let mut nodes = task.node.iter().map(|id| state.nodes.get(id));
+        nodes.any(|node| node.is_none_or(|node| node.state(now) == "down"))
+    };
+    let is_drained = |task: &Task| {
+        let mut nodes = task.node.iter().filter_map(|id| state.nodes.get(id));
+        nodes.any(|node| node.availability == Availability::Drain)
+    };
     let fills_slot = |task: &&Task| {
-        let is_lost = |id| {
-            state
-                .nodes
-                .get(id)
-                .is_none_or(|node| node.state(now) == "down")
-        };
-        let is_kept = || task.should_run && !task.node.as_ref().is_some_and(is_lost);
+        let is_kept = || task.should_run && !is_lost(task);
         !task.state.is_over() && (task.slot.is_none() || is_kept())
     };
     let create = |(slot, node): (Option<u64>, Option<&String>)| {
         let (restarts, starts_at) = match newest.get(&(slot, node)) {
             Some(last) if fills_slot(last) => return None,
-            Some(last) if last.generation == service.generation => restart(service, last)?,
+            Some(last) if last.generation == service.generation => {
+                // A drain counts as a restart, but has no delay.
+                let has_delay = last.should_run || is_lost(last) && !is_drained(last);
+                let delay = service.spec.restart_delay * u32::from(has_delay);
+                (restarts(service, last)?, last.since + delay)
+            }
             _ => (0, now),
         };
         let stopping = tasks.iter().filter(|old| !old.state.is_over());
@@ -132,9 +139,8 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
     places.into_iter().filter_map(create).collect()
 }
 
-/// Returns the restart count and the start time of the task that replaces `last`, if one does.
-/// A drain counts as a restart, but has no delay.
-fn restart(service: &Service, last: &Task) -> Option<(u64, Duration)> {
+/// Returns the restart count of the task that replaces `last`, if one does.
+fn restarts(service: &Service, last: &Task) -> Option<u64> {
     let spec = &service.spec;
     let is_wanted = match spec.restart {
         Restart::Any if !spec.is_job => true,
@@ -142,10 +148,8 @@ fn restart(service: &Service, last: &Task) -> Option<(u64, Duration)> {
         Restart::None => false,
     };
     let has_attempts = spec.max_attempts == 0 || last.restarts < spec.max_attempts;
-    (is_wanted && has_attempts).then(|| match last.should_run {
-        true => (last.restarts + 1, last.since + spec.restart_delay),
-        false => (last.restarts + u64::from(last.slot.is_some()), last.since),
-    })
+    let counts = last.should_run || last.slot.is_some();
+    (is_wanted && has_attempts).then(|| last.restarts + u64::from(counts))
 }
 
 fn candidates<'s>(
