@@ -95,7 +95,9 @@ async fn wait(
     let what = "the services";
     let poll = || async move {
         Ok(match lacking(cx, id, hosts).await {
-            Ok(all) => names(&all, &[Prospect::Expected]).map_or(Polled::Done(()), Polled::NotYet),
+            Ok(all) => {
+                names(&all, |it| it.may_return_in(timeout)).map_or(Polled::Done(()), Polled::NotYet)
+            }
             // The verdict reports this.
             Err(failure) => Polled::NotYet(failure.to_string()),
         })
@@ -121,16 +123,17 @@ pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resu
     wait(cx, leader, hosts, LAST_WAIT).await?;
     let all = lacking(cx, leader, hosts).await?;
     holds::warn_of_waiting(cx, hosts, leader).await?;
-    if let Some(names) = names(&all, &[Prospect::NoNode]) {
-        let message = format!("services have no node to run on: {names}");
-        let hint = format!("{DIAGNOSE}, and replace the lost hosts");
-        cx.warn_of(
-            CheckId::MissingReplicas.as_str(),
-            None,
-            message,
-            Some(&hint),
-        );
-    }
+    let warn = |prospect, what: &str, hint: &str| {
+        if let Some(names) = names(&all, |it| it.prospect == prospect) {
+            let check = CheckId::MissingReplicas.as_str();
+            cx.warn_of(check, None, format!("services {what}: {names}"), Some(hint));
+        }
+    };
+    let replace = format!("{DIAGNOSE}, and replace the lost hosts");
+    warn(Prospect::NoNode, "have no node to run on", &replace);
+    let start = "this is normal for a job between its runs. To start a service now, run \
+                 `docker service update --force NAME` on a manager";
+    warn(Prospect::Delayed, "wait for their restart delay", start);
     if let Some((_, strays)) = hosts.cluster.marked(Marker::Strayed.label()).next() {
         let message =
             format!("services could not be kept from starting without their data: {strays}");
@@ -142,7 +145,8 @@ pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resu
         let failure = Failure::new(message).hint(hint);
         cx.enforce(None, CheckId::LocalVolume.failure(failure))?;
     }
-    if let Some(names) = names(&all, &[Prospect::Expected, Prospect::Abandoned]) {
+    let is_down = |it: &Lacking| matches!(it.prospect, Prospect::Expected | Prospect::Abandoned);
+    if let Some(names) = names(&all, is_down) {
         let message = format!("the swarm is back, but services lack replicas: {names}");
         let hint = format!(
             "{DIAGNOSE}. Correct the cause, or list the service in `spec.update.ignoreWorkloads`; \
@@ -154,8 +158,8 @@ pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resu
     markers::remove(cx, leader, hosts, Marker::Forced).await
 }
 
-fn names(services: &[Lacking], wanted: &[Prospect]) -> Option<String> {
-    let chosen = services.iter().filter(|it| wanted.contains(&it.prospect));
+fn names(services: &[Lacking], is_chosen: impl Fn(&Lacking) -> bool) -> Option<String> {
+    let chosen = services.iter().filter(|it| is_chosen(it));
     let texts: Vec<&String> = chosen.map(|service| &service.text).collect();
     (!texts.is_empty()).then(|| list(texts.into_iter(), ", "))
 }

@@ -70,6 +70,8 @@ pub(crate) struct Slot {
     pub(crate) is_delayed: bool,
     /// Whether the latest attempt that has ended has failed.
     pub(crate) has_failed: bool,
+    /// Whether that attempt was still running when its node went down.
+    pub(crate) was_cut_off: bool,
     /// The id of that attempt, if it has exited with 0.
     pub(crate) completed: Option<String>,
     pub(crate) pattern: Pattern,

@@ -6,8 +6,9 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::run::{Hosts, lock};
+use crate::workloads::decide::baseline::{is_server, may_be_between_runs};
 use crate::workloads::model::{Pattern, Slot, Workload};
-use crate::workloads::read::services::Services;
+use crate::workloads::read::services::{SERVING_AGE, Services};
 
 /// How long a service may lack replicas after an update or a crash.
 const DEPLOYMENT: Duration = Duration::from_mins(2);
@@ -72,26 +73,33 @@ impl<'a> Excuses<'a> {
     /// Judges a service that has `running` of its `wanted` replicas.
     pub(super) fn judge(&self, service: &Workload, running: usize, wanted: usize) -> Outage {
         let run = &self.hosts.run;
-        let has_no_problem = service.problem.is_none();
+        let slots = || service.slots.values();
+        // A task with the exit status of a killed one leaves no `problem`, however often it fails.
+        let has_no_problem =
+            service.problem.is_none() && !slots().any(|it| is_looping(service, it));
         // A large image or a long health check is no failure.
         let patience = match service.is_starting && has_no_problem {
             true => run.drain_timeout().max(DEPLOYMENT),
             false => DEPLOYMENT,
         };
         let is_deployed = self.since_update(service) <= patience;
-        let slots = || service.slots.values();
         // The swarm makes no further attempt in a slot that it has given up.
         let attempts = || slots().filter(|it| it.attempt.is_some());
         let is_pursued = slots().next().is_none() || attempts().count() >= wanted;
-        let is_resting = attempts().next().is_some() && attempts().all(|it| it.completed.is_some());
-        if has_no_problem && is_pursued && (is_deployed || is_resting) {
+        let is_resting = !is_server(service)
+            && attempts().next().is_some()
+            && attempts().all(|it| it.completed.is_some());
+        let has_failed = service.failing().next().is_some();
+        if has_no_problem && !has_failed && is_pursued && (is_deployed || is_resting) {
             return Outage::Ordinary;
         }
-        let has_just_failed = slots().any(|it| it.outage.is_some_and(|it| it < patience));
+        let is_recent = |slot: &Slot| slot.outage.is_some_and(|it| it < patience);
+        let has_just_failed = slots().any(|it| is_recent(it) && !keeps_quitting(service, it));
         let mut networks = service.spec.iter().flat_map(|spec| spec.networks());
         let is_excused = running > 0
             || is_deployed
             || has_just_failed
+            || slots().any(|it| may_be_between_runs(service, it))
             || service.is_agent()
             || service.is_ignored(run)
             || self.maintained.contains(&*service.name)
@@ -105,8 +113,22 @@ impl<'a> Excuses<'a> {
 
 /// Returns whether the tasks of a service that count as running are only attempts of a crash loop.
 pub(super) fn only_crashes(service: &Workload, services: &Services) -> bool {
-    let is_looping = |slot: &Slot| slot.pattern == Pattern::CrashLoop;
     !service.slots.is_empty()
         && !services.serving.contains(&service.id)
-        && service.slots.values().all(is_looping)
+        && service.slots.values().all(|slot| is_looping(service, slot))
+}
+
+fn is_looping(service: &Workload, slot: &Slot) -> bool {
+    slot.pattern == Pattern::CrashLoop || keeps_quitting(service, slot)
+}
+
+/// Returns whether a server keeps exiting with 0 as soon as it has started, as one that detaches does.
+fn keeps_quitting(service: &Workload, slot: &Slot) -> bool {
+    // The lifetime is an upper bound, which includes the restart delay and the start.
+    let delay = service.spec.as_ref().map(|spec| spec.restart_delay());
+    let limit = delay.unwrap_or_default().saturating_add(SERVING_AGE * 2);
+    let lifetime = slot.exits.first().and_then(|exit| exit.lifetime);
+    is_server(service)
+        && matches!(slot.pattern, Pattern::Completes(_))
+        && lifetime.is_some_and(|it| it <= limit)
 }

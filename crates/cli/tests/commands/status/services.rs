@@ -75,6 +75,7 @@ async fn a_service_without_a_replica_is_an_error_once_it_outlasts_a_deployment()
         "--mount type=bind,src=/missing,dst=/data nginx",
         "busybox sh -c 'exit 1'",
         "busybox sh -c 'sleep 3; exit 1'",
+        "--health-cmd true --health-interval 1s busybox sleep 2",
     ] {
         let mut site = installed(&["m1"], &[]).await;
         site.on("m1", &format!("{CREATE} api {service}")).await;
@@ -91,6 +92,22 @@ async fn a_service_without_a_replica_is_an_error_once_it_outlasts_a_deployment()
         site.edits
             .push(("  mcr:", "  update: {ignoreWorkloads: [api]}\n  mcr:"));
         assert_eq!(site.expect("status --quiet", 0).await.stdout, "");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deployment_that_fails_is_not_healthy_with_any_exit_status() {
+    // The last two are also the statuses of a container that has ended with its engine.
+    for code in [1, 137, 255] {
+        let site = installed(&["m1"], &[]).await;
+        let service = format!("api --restart-delay 40s busybox sh -c 'exit {code}'");
+        site.on("m1", &format!("{CREATE} {service}; sleep 20"))
+            .await;
+
+        let status = site.expect("status", 0).await.stdout;
+
+        assert!(!status.starts_with("toy: healthy"), "{code}: {status}");
+        assert_has(&status, "services lack replicas: api (0/1)");
     }
 }
 
@@ -140,6 +157,41 @@ async fn deployments_single_crashes_and_jobs_are_no_errors() {
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_restarts_itself_after_some_work_is_no_error() {
+    let site = installed(&["m1"], &[]).await;
+    let service = "queue --health-cmd true --health-interval 1s busybox sleep 30";
+    site.on("m1", &format!("{CREATE} {service}")).await;
+    minutes(5).await;
+
+    for _ in 0..15 {
+        site.expect("status", 0).await;
+        site.on("m1", "sleep 2").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_has_lost_its_node_between_two_runs_is_a_warning() {
+    let site = installed(&["m1", "w1"], &[]).await;
+    let daily = "--restart-delay 24h";
+    let script = format!(
+        "docker node update --availability pause m1; {CREATE} job {daily} busybox true; \
+         {CREATE} api {daily} --health-cmd true nginx; sleep 60; \
+         docker node update --availability active m1"
+    );
+    site.on("m1", &script).await;
+    site.fleet.power_off(site.id("w1"));
+    minutes(10).await;
+    // A real swarm forgets the tasks of a node that is removed, or has been down for a day.
+    let forgotten = r#"/usr/bin/docker "$@" | sed '/ Shutdown Complete /d'; exit"#;
+    intercept(&site, "m1", "docker", "'service ps'*", forgotten).await;
+
+    let status = site.expect("status --all", 1).await.stdout;
+
+    assert_has(&status, "services lack replicas: job (0/1) [");
+    assert_has(&status, "services have no ready replica: api (0/1) [");
 }
 
 #[tokio::test(start_paused = true)]

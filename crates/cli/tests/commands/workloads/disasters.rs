@@ -201,6 +201,76 @@ async fn a_recovery_fails_until_a_service_that_can_run_is_back() {
     assert_tidy(&site);
 }
 
+/// Creates a service with a restart delay of a day. Its task is on `node`, and can move to any manager.
+async fn create_daily(site: &Site, name: &str, node: &str, rest: &str) {
+    let label = |flag| format!("docker node update --label-add {name}=yes {flag}");
+    let create = format!(
+        "docker service create --detach --name {name} --restart-delay 24h \
+         --constraint node.labels.{name}==yes {rest}"
+    );
+    let script = format!("{} && {create} && sleep 30 && {}", label(node), label("m1"));
+    site.on("m1", &script).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn jobs_between_their_runs_fail_neither_a_recovery_nor_status() {
+    let mut site = swarm(MANAGERS).await;
+    create_daily(&site, "here", "m1", "busybox true").await;
+    create_daily(&site, "there", "m2", "busybox true").await;
+    tokio::time::sleep(Duration::from_hours(2)).await;
+    lose_majority(&site).await;
+
+    let ran = site.expect(RECOVER, 0).await;
+    tokio::time::sleep(Duration::from_mins(10)).await;
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    site.expect("status", 0).await;
+
+    assert_has(&ran.stderr, "restart delay: here (0/1), there (0/1)");
+    assert_tidy(&site);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_recovery_waits_for_a_restart_delay_that_ends_in_time() {
+    let site = swarm(MANAGERS).await;
+    let flags = "--restart-delay 4m --constraint node.role==manager";
+    create_on(&site, "m2", "queue", flags).await;
+    lose_majority(&site).await;
+
+    site.expect(RECOVER, 0).await;
+
+    assert_runs(&site, "m1", "queue").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_that_keeps_exiting_with_0_fails_a_recovery() {
+    let site = swarm(MANAGERS).await;
+    let service = "web --health-cmd true --health-interval 1s busybox sleep 2";
+    site.on(
+        "m1",
+        &format!("docker service create --detach --name {service}"),
+    )
+    .await;
+    lose_majority(&site).await;
+
+    let ran = site.expect(RECOVER, 1).await;
+
+    assert_has(&ran.stderr, "services lack replicas: web (0/1)");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_with_a_long_restart_delay_fails_a_recovery_and_status() {
+    let mut site = swarm(MANAGERS).await;
+    create_daily(&site, "web", "m1", "--health-cmd true nginx").await;
+    lose_majority(&site).await;
+
+    let ran = site.expect(RECOVER, 1).await;
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    let status = site.expect("status --all", 1).await.stdout;
+
+    assert_has(&ran.stderr, "services lack replicas: web (0/1)");
+    assert_has(&status, "services have no ready replica: web (0/1)");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_service_whose_data_is_on_a_lost_host_waits_until_it_is_released() {
     let site = swarm(MANAGERS).await;

@@ -12,6 +12,9 @@ use crate::workloads::service_spec::{Condition, ServiceSpec};
 /// A replica that has run for so long has left an earlier crash loop.
 const OUTLIVED: Duration = Duration::from_mins(5);
 
+/// A service with a longer restart delay may be a job on a schedule.
+const SCHEDULE: Duration = Duration::from_mins(2);
+
 /// What a workload does by itself. Records store this.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -117,8 +120,16 @@ impl Baseline {
     }
 }
 
+/// Returns whether a slot may belong to a job that waits for its next run. The history cannot always
+/// prove that, because the swarm forgets the tasks of a removed node.
+pub(crate) fn may_be_between_runs(now: &Workload, slot: &Slot) -> bool {
+    let baseline = Baseline::without_history(now, SCHEDULE);
+    let was_interrupted = slot.has_failed || slot.was_cut_off;
+    baseline.is_slow && baseline.may_finish && slot.is_delayed && !was_interrupted
+}
+
 /// A server exits with 0 when the swarm stops it for a failing health check.
-fn is_server(now: &Workload) -> bool {
+pub(crate) fn is_server(now: &Workload) -> bool {
     now.has_health_check
         || now
             .spec

@@ -164,7 +164,8 @@ impl Services {
             slot.pattern = history.pattern();
             slot.exits = history.exits();
             // A node that is down does not report when its task has ended.
-            if latest.state != "Running" {
+            slot.was_cut_off = latest.state == "Running";
+            if !slot.was_cut_off {
                 slot.outage = history.outage();
             }
             slot.predecessors = history.0.len();

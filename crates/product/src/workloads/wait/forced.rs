@@ -3,10 +3,13 @@
 //! The swarm lists the stopped tasks of the forced manager, and those of the lost hosts, as running
 //! for a while. So its own count of replicas proves nothing.
 
+use std::time::Duration;
+
 use phase::{Context, Failure, HostId};
 
 use crate::run::{ClusterDomain, Hosts};
 use crate::tool::messages::NO_SUITABLE_NODE;
+use crate::workloads::decide::baseline::{is_server, may_be_between_runs};
 use crate::workloads::ids::NodeId;
 use crate::workloads::model::{Kind, Presence, Slot, Workload};
 use crate::workloads::read::containers;
@@ -19,6 +22,18 @@ pub(crate) struct Lacking {
     /// Such as `web (1/2)`.
     pub(crate) text: String,
     pub(crate) prospect: Prospect,
+    restart_delay: Duration,
+}
+
+impl Lacking {
+    /// Returns whether the swarm may start another replica within this time.
+    pub(crate) fn may_return_in(&self, timeout: Duration) -> bool {
+        match self.prospect {
+            Prospect::Expected => true,
+            Prospect::Delayed => self.restart_delay < timeout,
+            Prospect::Abandoned | Prospect::NoNode => false,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +44,8 @@ pub(crate) enum Prospect {
     Abandoned,
     /// Its rules leave it no node, as long as the lost hosts are not replaced.
     NoNode,
+    /// It waits for a long restart delay, as a job does between its runs.
+    Delayed,
 }
 
 /// Returns the services that lack replicas, without those of MKE.
@@ -68,7 +85,7 @@ pub(crate) async fn lacking(
 fn judge(service: &Workload, runs: impl Fn(&Slot) -> bool, may_lack_node: bool) -> Option<Lacking> {
     let mut specs = service.spec.iter();
     let runs_once = specs.any(|spec| spec.restart_policy().condition == Condition::None);
-    if service.kind == Kind::Job || service.is_periodic || runs_once {
+    if service.kind == Kind::Job || runs_once || service.is_periodic && !is_server(service) {
         return None;
     }
     let count = |is: &dyn Fn(&Slot) -> bool| service.slots.values().filter(|it| is(it)).count();
@@ -81,6 +98,7 @@ fn judge(service: &Workload, runs: impl Fn(&Slot) -> bool, may_lack_node: bool) 
         let finished = count(&|slot| slot.attempt.is_none() && slot.completed.is_some());
         service.desired.saturating_sub(finished)
     };
+    let delayed = count(&|slot| may_be_between_runs(service, slot));
     let problem = service.problem.as_deref().unwrap_or_default();
     let has_no_node =
         problem.starts_with(NO_SUITABLE_NODE) && may_lack_node && !service.is_starting;
@@ -90,12 +108,16 @@ fn judge(service: &Workload, runs: impl Fn(&Slot) -> bool, may_lack_node: bool) 
         Prospect::Abandoned
     } else if has_no_node {
         Prospect::NoNode
+    } else if running + delayed >= wanted {
+        Prospect::Delayed
     } else {
         Prospect::Expected
     };
+    let restart_delay = service.spec.as_ref().map(|spec| spec.restart_delay());
     (running < wanted).then(|| Lacking {
         text: format!("{} ({running}/{wanted})", service.name),
         prospect,
+        restart_delay: restart_delay.unwrap_or_default(),
     })
 }
 
