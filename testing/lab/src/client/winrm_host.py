@@ -29,6 +29,8 @@ import uuid
 import xml.etree.ElementTree as ElementTree
 from xml.sax.saxutils import escape
 
+from cryptography import x509
+
 S = "http://www.w3.org/2003/05/soap-envelope"
 A = "http://schemas.xmlsoap.org/ws/2004/08/addressing"
 W = "http://schemas.dmtf.org/wbem/wsman/1/wsman.xsd"
@@ -521,10 +523,10 @@ def listening(options, handler=Handler):
                 context.verify_mode = ssl.CERT_REQUIRED
                 context.post_handshake_auth = options.asks_later
             server.socket = context.wrap_socket(server.socket, server_side=True)
-            with open(options.https[0], encoding="ascii") as certificate:
-                der = ssl.PEM_cert_to_DER_cert(certificate.read())
-            # Certificates of the tests are signed with SHA-256.
-            server.binding = b"tls-server-end-point:" + hashlib.sha256(der).digest()
+            with open(options.https[0], "rb") as file:
+                certificate = x509.load_pem_x509_certificate(file.read())
+            # RFC 5929 uses the hash function of the certificate's signature.
+            server.binding = b"tls-server-end-point:" + certificate.fingerprint(certificate.signature_hash_algorithm)
         threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
         try:
             yield server.server_address[1]
