@@ -173,14 +173,12 @@ fn installs_backs_up_restores_and_resets_a_cluster() {
     assert!(notified.contains(r#""ended with 0""#), "{notified}");
     assert!(user.succeed(&["plan"]).contains("Nothing to do"));
     user.succeed(&["backup", "--keep", "1"]);
-    user.succeed(&["backup", "--keep", "1", "--swarm", "--yes"]);
+    // The second backup prunes the first.
+    user.succeed(&["backup", "--keep", "1"]);
     let stored = tree(&user.path(r".mirantis-launchpad\cluster\from-windows\backups"));
-    let keys = Vec::from_iter(
-        stored
-            .iter()
-            .filter_map(|it| it.to_str()?.strip_suffix(".key")),
-    );
-    let [backup] = keys[..] else {
+    let names = stored.iter().filter_map(|it| it.to_str());
+    let archives = Vec::from_iter(names.filter(|it| it.ends_with(".tar.gpg")));
+    let [backup] = archives[..] else {
         panic!("{stored:#?}")
     };
     user.succeed(&["backup", "verify", backup]);
