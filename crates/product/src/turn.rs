@@ -24,6 +24,7 @@ use crate::maintenance::agenda::progress::{self, Recorder};
 use crate::maintenance::earlier_work;
 use crate::run::{ClusterDomain, Hosts};
 use crate::safety::etcd;
+use crate::swarm::records::{Claim, NodeRecords};
 use crate::workloads::bystanders;
 use crate::workloads::data::pins::{self, Pins};
 use crate::workloads::stops::{self, Stops};
@@ -50,6 +51,7 @@ struct Outage {
     subject: Subject,
     pins: Pins,
     stops: Stops,
+    _claim: Claim,
 }
 
 struct StepsLeft {
@@ -75,7 +77,9 @@ impl Turn {
         }
         let mut outage = None;
         if let Some(subject) = Subject::of(steps, hosts) {
+            let records = NodeRecords::of(&cx.run, subject.node.as_ref());
             outage = Some(Outage {
+                _claim: records.claim().await,
                 pins: Box::pin(Pins::admit(cx, subject.clone(), hosts)).await,
                 stops: Stops::new(subject.clone()),
                 subject,

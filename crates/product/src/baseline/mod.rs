@@ -21,7 +21,7 @@ mod repeat;
 mod runtime;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -34,9 +34,9 @@ pub(crate) use self::runtime::{test_early, test_next};
 use crate::check_id::CheckId;
 use crate::facts::{Facts, LABEL_DRAINED, NodeState};
 use crate::run::{ClusterDomain, Hosts, Run, lock};
-use crate::swarm::node_changes::Change;
+use crate::swarm::prune;
+use crate::swarm::records::{Labels, NodeRecords};
 use crate::swarm::unlisted_nodes::{host_of, node_of, presumed_node};
-use crate::swarm::{nodes, prune};
 
 const TESTS: [&dyn Test; 3] = [&mounts::Mounts, &runtime::Runtime, &network::Network];
 
@@ -89,8 +89,7 @@ struct Member {
     is_ready: bool,
     /// Whether this run has changed the host, and has not confirmed it since.
     is_changing: bool,
-    /// The contents of the labels, by their names.
-    records: BTreeMap<&'static str, String>,
+    stored: Arc<NodeRecords>,
     /// The records that have passed after a change of this run. A later turn does not replace one,
     /// because it would take damage since the first turn for normal.
     confirmed: BTreeMap<&'static str, String>,
@@ -143,7 +142,7 @@ impl Baselines {
             return Ok(());
         }
         with_member(&cx.run, self.host, |member| member.is_changing = true);
-        let Some(earlier) = with_member(&cx.run, self.host, |member| member.records.clone()) else {
+        let Some(earlier) = with_member(&cx.run, self.host, |member| member.records()) else {
             return Ok(());
         };
         let tests = TESTS.map(|test| {
@@ -151,8 +150,7 @@ impl Baselines {
             test.record(cx, self, hosts, earlier)
         });
         let labels = TESTS.map(Test::label).into_iter();
-        let mut labels: BTreeMap<_, _> = labels.zip(join_all(tests).await).collect();
-        labels.retain(|label, text| text.as_ref() != earlier.get(label));
+        let labels = labels.zip(join_all(tests).await).collect();
         store(cx, self.host, hosts, labels).await
     }
 }
@@ -189,18 +187,17 @@ impl Member {
             presumed_node(hosts, facts)?;
         }
         let (node, listed) = hosts.cluster.nodes.get_key_value(node_of(hosts, id)?)?;
-        let record = |label| Some((label, listed.labels.get(label)?.clone()));
+        let stored = NodeRecords::of(&hosts.run, node);
+        for test in TESTS {
+            stored.adopt(test.label(), listed);
+        }
         Some(Self {
             node: node.clone(),
             // Just after a leader's restart, the state of every node is unknown.
             is_ready: facts.is_running_node()
                 && matches!(listed.state, NodeState::Ready | NodeState::Unknown),
             is_changing: false,
-            records: TESTS
-                .map(Test::label)
-                .into_iter()
-                .filter_map(record)
-                .collect(),
+            stored,
             confirmed: BTreeMap::new(),
             faults: Vec::new(),
             network: network::Peer::of(hosts, facts),
@@ -208,11 +205,19 @@ impl Member {
         })
     }
 
+    /// Returns the contents of the tests' labels, by their names.
+    fn records(&self) -> BTreeMap<&'static str, String> {
+        let labels = TESTS.map(Test::label).into_iter();
+        labels
+            .filter_map(|label| Some((label, self.stored.text(label)?)))
+            .collect()
+    }
+
     fn note_pass(&mut self, label: &'static str) {
         if self.is_changing
-            && let Some(text) = self.records.get(label)
+            && let Some(text) = self.stored.text(label)
         {
-            self.confirmed.entry(label).or_insert_with(|| text.clone());
+            self.confirmed.entry(label).or_insert(text);
         }
     }
 }
@@ -336,7 +341,7 @@ pub(crate) async fn finish(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result
 /// already counts as unavailable.
 fn inherited(run: &Run) -> Vec<HostId> {
     with_members(run, |members| {
-        let is_left = |it: &Member| !it.records.is_empty() && it.is_ready && !it.is_changing;
+        let is_left = |it: &Member| !it.records().is_empty() && it.is_ready && !it.is_changing;
         let left = members.iter().filter(|(_, member)| is_left(member));
         left.map(|(host, _)| *host).collect()
     })
@@ -384,7 +389,7 @@ async fn run_tests(
     is_wanted: impl Fn(&dyn Test) -> bool,
     timeout: impl Fn(&dyn Test) -> Duration,
 ) -> Vec<(&'static dyn Test, Result<(), Failure>)> {
-    let records = with_member(&cx.run, host, |member| member.records.clone()).unwrap_or_default();
+    let records = with_member(&cx.run, host, |member| member.records()).unwrap_or_default();
     let (mut tests, mut waits) = (Vec::new(), Vec::new());
     for test in TESTS {
         if let Some(recorded) = records.get(test.label())
@@ -414,23 +419,12 @@ async fn store(
     cx: &Context<ClusterDomain>,
     host: HostId,
     hosts: &Hosts,
-    labels: BTreeMap<&'static str, Option<String>>,
+    labels: Labels,
 ) -> Result<(), Failure> {
-    let node = with_member(&cx.run, host, |member| member.node.clone());
-    if let Some((node, leader)) = node.zip(hosts.cluster.leader)
-        && !labels.is_empty()
-    {
-        let owned = |(label, text): (&&str, &Option<String>)| ((*label).to_owned(), text.clone());
-        let change = Change::Label(labels.iter().map(owned).collect());
-        nodes::change(cx, host, &node, &cx.run.manager(leader)?, &change).await?;
-    }
-    with_member(&cx.run, host, |member| {
-        for (label, text) in labels {
-            match text {
-                Some(text) => member.records.insert(label, text),
-                None => member.records.remove(label),
-            };
-        }
-    });
-    Ok(())
+    let Some(stored) = with_member(&cx.run, host, |member| Arc::clone(&member.stored)) else {
+        return Ok(());
+    };
+    stored
+        .store(cx, host, hosts.cluster.leader, || labels)
+        .await
 }

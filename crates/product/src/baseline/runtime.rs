@@ -83,7 +83,7 @@ pub(crate) async fn test_early(run: &Run, host: HostId) -> EarlyTest {
     let is_due = with_member(run, host, |member| {
         // The manager repeats a step after a lost connection.
         member.starts.note_change();
-        member.records.contains_key(Runtime.label())
+        member.stored.text(Runtime.label()).is_some()
     });
     let own = async { is_due == Some(true) && passes(run, host).await };
     let (has_passed, ()) = join(own, test_next(run)).await;

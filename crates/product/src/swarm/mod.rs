@@ -24,6 +24,7 @@ pub(crate) mod nodes;
 pub(crate) mod pool_flags;
 pub(crate) mod prune;
 pub mod record_cluster_name;
+pub(crate) mod records;
 pub(crate) mod roles;
 pub mod unlisted_nodes;
 

@@ -33,7 +33,7 @@
 //! | `ids` | the identifiers of nodes and workloads |
 //! | `service_spec`, `model` | the specification of a service; replicas, in one form for all kinds of workload |
 //! | `read` | queries the swarm, Kubernetes and the engines |
-//! | `edit`, `node_record` | write to a service; to a label of a node |
+//! | `edit` | writes to a service |
 //! | `decide` | records, verdicts and admission, without I/O |
 //! | `wait` | accompanies the steps of a run, and stores the records |
 //! | `data` | keeps services on the node that has their data |
@@ -50,7 +50,6 @@ mod edit;
 pub(crate) mod forecast;
 mod ids;
 mod model;
-mod node_record;
 pub(crate) mod outages;
 pub(crate) mod read;
 mod service_spec;

@@ -15,9 +15,9 @@ use super::tie::{Protection, Storage, Tie};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::{ClusterDomain, Hosts};
+use crate::swarm::records;
 use crate::workloads::edit::{self, Outcome, StoredService};
 use crate::workloads::ids::NodeId;
-use crate::workloads::node_record;
 use crate::workloads::read::mounts::{MountTable, PathKind, Paths};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
 use crate::workloads::service_spec::{LABEL_PIN, pin_constraint};
@@ -204,11 +204,11 @@ async fn place(
     let leader = hosts.cluster.leader;
     let leader = leader.ok_or_else(|| Failure::new("the swarm has no leader"))?;
     let id = NodeId::new(node);
-    let mut record: Pinned = node_record::load(hosts, &id)?;
+    let mut record: Pinned = records::load(hosts, id.as_ref())?;
     let elsewhere = found.tasks_elsewhere(names.0, node);
     let elsewhere = elsewhere.map(|(task, _)| task.clone()).collect();
     record.0.entry(names.0.clone()).or_insert(elsewhere);
-    node_record::save(cx, leader, hosts, &id, &record).await?;
+    records::save(cx, leader, hosts, id.as_ref(), &record).await?;
     // If the pin is refused, the record still makes the run notice a task on another node.
     move_pin(cx, leader, names, Some(node)).await.map(drop)
 }

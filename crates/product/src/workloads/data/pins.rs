@@ -17,11 +17,11 @@ use super::tie::{Obstacle, Protection, Tie};
 use crate::check_id::CheckId;
 use crate::run::linux_host::LinuxHost;
 use crate::run::{ClusterDomain, Hosts};
+use crate::swarm::records::{self, Record};
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::edit::{self, Outcome, Refusal, StoredService};
 use crate::workloads::ids::NodeId;
 use crate::workloads::model::{Kind, Slot, Workload, Workloads};
-use crate::workloads::node_record::{self, NodeRecord};
 use crate::workloads::read::observer::lock;
 use crate::workloads::read::services::{self, Detail, Services};
 use crate::workloads::text::list;
@@ -38,7 +38,7 @@ const WATCH: Polling = Polling::every(Duration::from_secs(2), Duration::from_hou
 #[serde(transparent)]
 pub(super) struct Pinned(pub(super) BTreeMap<String, BTreeSet<String>>);
 
-impl NodeRecord for Pinned {
+impl Record for Pinned {
     const LABEL: &'static str = "com.mirantis.launchpad.pins";
 
     fn is_empty(&self) -> bool {
@@ -114,7 +114,7 @@ impl Pins {
             return self.go_without(cx, hosts);
         };
         let Subject { host, node, .. } = self.subject.clone();
-        let mut record: Pinned = node_record::load(hosts, &node)?;
+        let mut record: Pinned = records::load(hosts, node.as_ref())?;
         let mut pinned = BTreeMap::new();
         for tied in self.wait_for_updates(cx, manager, hosts).await? {
             let (id, name) = (&tied.service.id, &tied.service.name);
@@ -130,7 +130,7 @@ impl Pins {
                 }
             }
         }
-        node_record::save(cx, host, hosts, &node, &record).await?;
+        records::save(cx, host, hosts, node.as_ref(), &record).await?;
         let manager = cx.run.manager(manager)?;
         let pin = |service: &mut StoredService| service.pin(node.as_ref());
         for (id, name) in &pinned {
@@ -362,9 +362,9 @@ pub(crate) async fn finish(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Result
     let Some(leader) = hosts.cluster.leader else {
         return Ok(());
     };
-    let mut nodes = node_record::inherited::<Pinned>(hosts);
-    nodes.extend(node_record::written::<Pinned>(hosts));
-    for node in nodes {
+    let mut nodes = records::inherited::<Pinned>(hosts);
+    nodes.extend(records::written::<Pinned>(hosts));
+    for node in nodes.into_iter().map(NodeId::new) {
         let host = cx.run.cache::<State>().host_of(&node);
         let released = release(
             cx,
@@ -453,7 +453,7 @@ async fn release(
     node: &NodeId,
     since: Instant,
 ) -> Result<Vec<String>, Failure> {
-    let record: Pinned = node_record::load(hosts, node)?;
+    let record: Pinned = records::load(hosts, node.as_ref())?;
     if record.is_empty() {
         return Ok(Vec::new());
     }
@@ -487,7 +487,7 @@ async fn release(
             kept.0.insert(service.id, known);
         }
     }
-    node_record::save(cx, host, hosts, node, &kept).await?;
+    records::save(cx, host, hosts, node.as_ref(), &kept).await?;
     stray.map_or(Ok(()), |failure| cx.enforce(host, failure))?;
     Ok(messages)
 }

@@ -29,10 +29,10 @@ use crate::run::retry::retry;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node_changes::Change;
 use crate::swarm::nodes;
+use crate::swarm::records::{self, NodeRecords, Record};
 use crate::swarm::unlisted_nodes::host_of;
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::ids::NodeId;
-use crate::workloads::node_record::{self, NodeRecord};
 use crate::workloads::read::containers::Container;
 use crate::workloads::read::observer::lock;
 use crate::workloads::wait::downtime::Subject;
@@ -53,7 +53,7 @@ struct Stopped {
     stops_tasks: bool,
 }
 
-impl NodeRecord for Stopped {
+impl Record for Stopped {
     const LABEL: &'static str = "com.mirantis.launchpad.stopped";
 
     fn is_empty(&self) -> bool {
@@ -171,7 +171,7 @@ impl Stops {
             containers: unprotected,
             stops_tasks,
         } = running;
-        let mut record: Stopped = node_record::load(hosts, node)?;
+        let mut record: Stopped = records::load(hosts, node.as_ref())?;
         if record.is_empty() || record.engine == identity(facts) {
             record.engine = identity(facts);
             record.containers.clear();
@@ -179,7 +179,7 @@ impl Stops {
         record.containers.extend(unprotected);
         record.tasks.extend(tasks::may_complete(&tasks));
         record.stops_tasks |= stops_tasks;
-        let saved = node_record::save(cx, *host, hosts, node, &record).await;
+        let saved = records::save(cx, *host, hosts, node.as_ref(), &record).await;
         saved.or_else(|mut failure| {
             failure
                 .message
@@ -263,15 +263,18 @@ pub(crate) async fn resume(
     is_due: impl Fn(HostId) -> bool + Send + Sync,
 ) -> Result<(), Failure> {
     let state = cx.run.cache::<State>();
-    let mut nodes = node_record::inherited::<Stopped>(hosts);
+    let mut nodes = records::inherited::<Stopped>(hosts);
     if cx.run.repairs_disaster() {
-        nodes.extend(node_record::written::<Stopped>(hosts));
+        nodes.extend(records::written::<Stopped>(hosts));
     }
-    for node in nodes {
+    for node in nodes.into_iter().map(NodeId::new) {
         // A node that is out of service gets its containers back with its own turn.
         if state.ledger().is_away(&node) {
             continue;
         }
+        let Some(_claim) = NodeRecords::of(&cx.run, node.as_ref()).try_claim() else {
+            continue;
+        };
         let host = state.host_of(&node).or_else(|| {
             let host = host_of(hosts, node.as_ref())?;
             hosts.facts_of(host)?.engine_runs().then_some(host)
@@ -299,7 +302,8 @@ pub(crate) async fn conclude(
     is_sound: impl Fn(HostId) -> bool + Send + Sync,
 ) {
     for (host, turn) in with_open(cx, |open| open.clone()) {
-        let is_empty = node_record::load(hosts, &turn.node).is_ok_and(|it: Stopped| it.is_empty());
+        let is_empty =
+            records::load(hosts, turn.node.as_ref()).is_ok_and(|it: Stopped| it.is_empty());
         if !is_sound(host) || is_empty && !turn.is_paused {
             continue;
         }
@@ -332,7 +336,7 @@ async fn start(
     facts: &Facts,
     starts: &mut Starts,
 ) -> Result<(), Failure> {
-    let record: Stopped = node_record::load(hosts, node)?;
+    let record: Stopped = records::load(hosts, node.as_ref())?;
     // Without a start time, a restart cannot be ruled out.
     let has_restarted = record.engine != identity(facts) || facts.engine.started.is_none();
     if has_restarted {
@@ -362,7 +366,7 @@ async fn confirm(
         }
         Err(failure) => cx.enforce(host, CheckId::WorkloadDown.failure(failure.stopping_run()))?,
     }
-    node_record::save(cx, host, hosts, node, &Stopped::default()).await
+    records::save(cx, host, hosts, node.as_ref(), &Stopped::default()).await
 }
 
 async fn unpause(cx: &Context<ClusterDomain>, host: HostId, hosts: &Hosts) -> Result<(), Failure> {

@@ -419,12 +419,12 @@ impl Downtime {
             .sources
             .insert(id.clone(), self.request.sources.clone());
         if *interruption == Interruption::Removal {
-            session.labels.remove(id);
+            session.stored.remove(id);
             return;
         }
         session.hosts.insert(id.clone(), self.request.host);
         if node.is_some() && cx.run.protects_workloads() {
-            session.labels.entry(id.clone()).or_default();
+            session.stored.insert(id.clone());
         }
     }
 

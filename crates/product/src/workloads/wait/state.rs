@@ -1,7 +1,7 @@
 //! What the hosts of a run share, and the node labels in which its records outlive it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use config::Suggest;
@@ -13,8 +13,7 @@ use crate::facts::LABEL_DOWNTIME;
 use crate::kubernetes::Kubernetes;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::node::Node;
-use crate::swarm::node_changes::Change;
-use crate::swarm::nodes;
+use crate::swarm::records::NodeRecords;
 use crate::swarm::unlisted_nodes::node_of;
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::{Entry, Record};
@@ -40,8 +39,8 @@ pub(crate) struct State {
 pub(crate) struct Session {
     /// The host of each node whose engine has answered.
     pub(crate) hosts: BTreeMap<NodeId, HostId>,
-    /// The current label of each node that stores its record. The lock orders the updates.
-    pub(super) labels: BTreeMap<NodeId, Arc<tokio::sync::Mutex<Option<String>>>>,
+    /// The nodes that store their record in a label.
+    pub(super) stored: BTreeSet<NodeId>,
     /// The connections of the nodes that are down.
     pub(crate) sources: BTreeMap<NodeId, Sources>,
     /// The nodes that this run has taken down.
@@ -98,10 +97,8 @@ impl State {
         name_hosts(&mut self.ledger(), hosts);
         self.session().loaded = Some(stored_labels(hosts));
         for (id, node) in &hosts.cluster.nodes {
-            let label = node.labels.get(LABEL_DOWNTIME).cloned();
-            self.session()
-                .labels
-                .insert(NodeId::new(id), Arc::new(label.into()));
+            NodeRecords::of(&cx.run, id).adopt(LABEL_DOWNTIME, node);
+            self.session().stored.insert(NodeId::new(id));
             if let Some(record) = Record::of(node).filter(|one| one.is_partial) {
                 match complete(
                     cx,
@@ -138,7 +135,7 @@ impl State {
         for id in ledger.watched() {
             if !listed.is_empty()
                 && !listed.contains_key(id.as_ref())
-                && self.session().labels.remove(&id).is_some()
+                && self.session().stored.remove(&id)
             {
                 ledger.forget(&id);
             }
@@ -153,17 +150,13 @@ impl State {
         manager: HostId,
         node: &NodeId,
     ) -> Result<(), Failure> {
-        let Some(stored) = self.session().labels.get(node).cloned() else {
+        let is_stored = self.session().stored.contains(node);
+        if !is_stored || self.session().is_read_only {
             return Ok(());
-        };
-        let mut stored = stored.lock().await;
-        let label = self.ledger().label(node);
-        if *stored != label && !self.session().is_read_only {
-            let change = Change::Label([(LABEL_DOWNTIME.to_owned(), label.clone())].into());
-            nodes::change(cx, host, node.as_ref(), &cx.run.manager(manager)?, &change).await?;
-            *stored = label;
         }
-        Ok(())
+        let wanted = || [(LABEL_DOWNTIME, self.ledger().label(node))].into();
+        let records = NodeRecords::of(&cx.run, node.as_ref());
+        records.store(cx, host, Some(manager), wanted).await
     }
 
     /// Saves the records of `own`, and of all nodes that are not down. A record that stays as it was only
