@@ -51,6 +51,7 @@ pub use model::address::{Network, is_label};
 pub use model::backup::{Backup, REMOTE_DIRECTORY_HINT, is_remote_directory};
 pub use model::certificates::{CertificatePart, CertificateParts, Certificates};
 pub use model::config::{Cluster, Config, Secrets};
+pub use model::data::Data;
 pub use model::engine::{
     is_later_setting, is_removed_setting, setting_of_flag, settings_to_validate,
     swarm_conflict_hint,

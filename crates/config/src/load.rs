@@ -137,10 +137,15 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
             partial.name,
             partial.hosts,
             partial.msr,
-            (partial.cluster, partial.update, partial.backup),
+            (
+                partial.cluster,
+                partial.update,
+                partial.data,
+                partial.backup,
+            ),
         ))
     });
-    let Some((mcr, mke, kind, name, hosts, msr, (cluster, update, backup))) = complete else {
+    let Some((mcr, mke, kind, name, hosts, msr, (cluster, update, data, backup))) = complete else {
         return Err(tell(problems.finish(), &text, &secrets));
     };
     let findings = problems.finish();
@@ -164,6 +169,7 @@ pub fn load_for(source: Source, world: &dyn World, reads: Reads) -> Result<Loade
         msr,
         cluster,
         update,
+        data,
         backup,
         document,
         added_secrets: Vec::new(),

@@ -16,6 +16,7 @@ use crate::diagnostics::secret_set::SecretSet;
 use crate::diagnostics::secret_values;
 use crate::model::address;
 use crate::model::backup::Backup;
+use crate::model::data::Data;
 use crate::model::host::{Host, Role};
 use crate::model::mcr::{Channel, Mcr};
 use crate::model::mke::Mke;
@@ -53,6 +54,7 @@ pub struct Config {
     pub cluster: Cluster,
     /// Rolling update settings.
     pub update: Update,
+    pub data: Data,
     pub backup: Backup,
     /// The source document.
     pub(crate) document: Arc<Document>,

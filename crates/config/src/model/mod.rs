@@ -6,6 +6,7 @@ pub(crate) mod certificates;
 pub(crate) mod config;
 pub(crate) mod connection;
 pub(crate) mod credentials;
+pub(crate) mod data;
 pub(crate) mod engine;
 pub(crate) mod files;
 pub(crate) mod host;

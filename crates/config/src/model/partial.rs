@@ -4,6 +4,7 @@ use crate::decoding::decode::{Fields, Value};
 use crate::diagnostics::code::Code;
 use crate::model::backup::{self, Backup};
 use crate::model::config::Cluster;
+use crate::model::data::{self, Data};
 use crate::model::host::{self, Host};
 use crate::model::mcr::{self, Mcr};
 use crate::model::mke::{self, Mke};
@@ -28,6 +29,7 @@ pub(crate) struct PartialConfig {
     pub(crate) has_msr: bool,
     pub(crate) cluster: Cluster,
     pub(crate) update: Update,
+    pub(crate) data: Data,
     pub(crate) backup: Backup,
 }
 
@@ -117,6 +119,7 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
     let cluster = fields.take("cluster").and_then(|value| cluster(&value));
     let update = fields.take("update");
     let update = update.and_then(|value| update::decode(&value));
+    let data = fields.take("data").and_then(|value| data::decode(&value));
     let backup = fields.take("backup");
     let backup = backup.and_then(|value| backup::decode(&value));
     fields.finish();
@@ -130,6 +133,7 @@ fn spec(value: &Value<'_>) -> Option<PartialConfig> {
         has_msr,
         cluster: cluster.unwrap_or_default(),
         update: update.unwrap_or_default(),
+        data: data.unwrap_or_default(),
         backup: backup.unwrap_or_default(),
     })
 }

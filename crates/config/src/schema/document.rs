@@ -1,4 +1,4 @@
-//! Schema of the top level, `metadata`, `spec`, `spec.cluster`, `spec.update` and `spec.backup`.
+//! Schema of the top level, `metadata`, `spec`, `spec.cluster`, `spec.update`, `spec.data` and `spec.backup`.
 
 use super::host::{HOST, HOST_DEFAULTS};
 use super::products::{MCR, MKE, MSR};
@@ -112,6 +112,13 @@ pub(crate) static SPEC: Block = Block {
         )
         .example("{maxUnavailable: 20%}"),
         key(
+            "data",
+            Kind::One(&DATA),
+            "which storage of services matters",
+        )
+        .newer()
+        .example("{disposable: [shop_cache]}"),
+        key(
             "backup",
             Kind::One(&BACKUP),
             "where backups are stored, and how many",
@@ -205,7 +212,8 @@ pub(crate) static UPDATE: Block = Block {
         key(
             "ignoreWorkloads",
             Kind::Texts,
-            "services, containers and `NAMESPACE/NAME` of pod controllers that no run waits for (`--ignore-workload`)",
+            "services, containers and `NAMESPACE/NAME` of pod controllers that no run waits for (`--ignore-workload`). \
+             Their data is still protected",
         )
         .example("[cleanup, shop/importer]"),
         key(
@@ -218,6 +226,21 @@ pub(crate) static UPDATE: Block = Block {
         .value("channel")
         .example("newest"),
     ],
+    former: &[],
+};
+
+/// The `spec.data` block.
+pub(crate) static DATA: Block = Block {
+    name: "data",
+    title: "Data of services",
+    about: "By default, all that a service writes to a volume or a bind mount on its node is data.",
+    keys: &[key(
+        "disposable",
+        Kind::Texts,
+        "services, volumes, paths of hosts, or `SERVICE:PATH` in a container, whose content may be \
+         lost. These services move freely",
+    )
+    .example("[shop_cache, /srv/thumbnails]")],
     former: &[],
 };
 

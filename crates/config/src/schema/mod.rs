@@ -29,7 +29,7 @@ mod tests;
 
 pub(crate) use compatibility::{COMPATIBILITY, GAP, REGISTRY, RELEASE, TESTED};
 pub(crate) use connection::{CONNECTIONS, LOCALHOST, OPEN_SSH, SSH, WIN_RM};
-pub(crate) use document::{BACKUP, CLUSTER, DOCUMENT, KINDS, METADATA, SPEC, UPDATE};
+pub(crate) use document::{BACKUP, CLUSTER, DATA, DOCUMENT, KINDS, METADATA, SPEC, UPDATE};
 pub(crate) use host::{APPLY_HOOKS, FILE, HOOK_PAIR, HOOKS, HOST, HOST_DEFAULTS};
 pub use json::json_schema;
 pub(crate) use products::{CLOUD, MCR, MKE, MSR};

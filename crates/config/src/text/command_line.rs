@@ -50,6 +50,11 @@ pub enum Suggest<'a> {
     Migrate,
     MigrateDiff,
     MigrateWrite,
+    /// Gives a service another home, without its data.
+    Move {
+        service: &'a str,
+        host: &'a str,
+    },
     Patch,
     Plan,
     Recover {
@@ -122,6 +127,10 @@ impl Suggest<'_> {
             Self::Migrate => ("migrate", vec![]),
             Self::MigrateDiff => ("migrate", owned(&["--diff"])),
             Self::MigrateWrite => ("migrate", owned(&["--write"])),
+            Self::Move { service, host } => {
+                let words = [owned(&[service]), option("to", host), owned(&["--no-copy"])];
+                ("move", words.concat())
+            }
             Self::Patch => ("patch", vec![]),
             Self::Plan => ("plan", vec![]),
             Self::Recover { lost } => ("recover", option("lost", &lost.join(","))),

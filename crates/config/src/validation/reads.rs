@@ -18,11 +18,11 @@ pub enum Reads {
     Shown,
     /// The hosts and their connection settings: `exec`, `upload`, `download`, `check`.
     Hosts,
-    /// The hosts and the MKE endpoint: `describe`.
+    /// The hosts, the MKE endpoint and `spec.data`: `describe` and `status`.
     Cluster,
     /// Like `Cluster`, with the sources of `files`, whose sizes `support-bundle` lists.
     Support,
-    /// The hosts, the MKE endpoint and `spec.backup`: `backup`.
+    /// The hosts, the MKE endpoint, `spec.data` and `spec.backup`: `backup`.
     Backups,
     /// The hosts, the MKE endpoint and the MKE credentials: `client-config`.
     Login,
@@ -155,6 +155,8 @@ impl Reads {
             (Self::Removal, ..) if is_unknown && !matches!(block, "mke" | "msr") => true,
             // The key may be a misspelt or misplaced `spec.backup`.
             (Self::Backups, _, [] | ["backup"]) if is_unknown => true,
+            // `status` and `backup` judge the storage of services.
+            (Self::Backups | Self::Cluster, "data", _) => true,
             (Self::Backups, "backup", _) | (Self::Supplies, "mcr", _) => true,
             // The key may be a misspelt `mke`, or one of its keys without indentation.
             (.., []) if is_unknown => {

@@ -89,6 +89,12 @@ fn tree(config: &Config, secrets: Secrets, hooks: HookText) -> Tree {
     cluster.some("remove", (!remove.is_empty()).then_some(Tree::List(remove)));
     spec.put("cluster", cluster.done());
     spec.put("update", update(&config.update));
+    let disposable: Vec<_> = config.data.disposable.iter().map(|it| plain(it)).collect();
+    if !disposable.is_empty() {
+        let mut data = Map::default();
+        data.put("disposable", Tree::List(disposable));
+        spec.put("data", data.done());
+    }
     spec.some("backup", backup(&config.backup));
     let mut metadata = Map::default();
     metadata.put("name", plain(&config.name));
