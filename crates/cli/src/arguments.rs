@@ -34,6 +34,7 @@ use crate::commands::explain::ExplainArguments;
 use crate::commands::init::arguments::InitArguments;
 use crate::commands::man::ManArguments;
 use crate::commands::migrate::MigrateArguments;
+use crate::commands::move_service::MoveArguments;
 use crate::commands::patch::PatchArguments;
 use crate::commands::plan::PlanArguments;
 use crate::commands::recover::RecoverArguments;
@@ -106,6 +107,9 @@ pub(crate) enum Command {
         after_help = "Example: launchpad roll prod.yaml --only worker --sudo -- systemctl restart docker"
     )]
     Roll(RollArguments),
+    /// Give a service with data another home
+    #[command(after_help = "Example: launchpad move shop_db --to w2 --no-copy")]
+    Move(MoveArguments),
     /// Save an encrypted backup to this machine
     #[command(after_help = "Example: launchpad backup prod.yaml --backup-dir /mnt/backups")]
     Backup(BackupArguments),

@@ -112,6 +112,9 @@ async fn dispatch(mut world: World, arguments: Vec<OsString>) -> u8 {
         Command::Init(arguments) => boxed(|| commands::init::run(&mut world, &arguments)).await,
         Command::Apply(arguments) => boxed(|| commands::apply::run(&mut world, &arguments)).await,
         Command::Plan(arguments) => boxed(|| commands::plan::run(&mut world, &arguments)).await,
+        Command::Move(arguments) => {
+            boxed(|| commands::move_service::run(&mut world, &arguments)).await
+        }
         Command::Patch(arguments) => boxed(|| commands::patch::run(&mut world, &arguments)).await,
         Command::Roll(arguments) => boxed(|| commands::roll::run(&mut world, &arguments)).await,
         Command::Backup(arguments) => boxed(|| commands::backup::run(&mut world, &arguments)).await,

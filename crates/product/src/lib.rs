@@ -33,6 +33,8 @@
 //! | [`msr`] | MKE | MSR: replicas, install, upgrade, repair, removal |
 //! | `kubernetes` | MKE | the client for the Kubernetes API |
 //! | [`workloads`] | all | keeps services, pods and containers available while their hosts are down |
+//! | [`data`] | all | knows where the data of services is, and keeps them with it |
+//! | `forecast` | all | the outages and risks in the plan |
 //! | `swarm_backup` | all | copies the state of a running manager |
 //! | [`overlay`] | all | tests the network of a running swarm |
 //! | `baseline` | all | what has worked on a host before its maintenance must work afterwards |
@@ -60,11 +62,13 @@ pub mod catalogue;
 pub mod check_id;
 pub mod client_bundle;
 pub mod commands;
+pub mod data;
 mod diagnosis;
 pub mod discovery;
 pub mod drain;
 pub mod engine;
 pub mod facts;
+mod forecast;
 pub mod host;
 pub mod images;
 pub mod installer;

@@ -2,12 +2,12 @@
 //!
 //! | stage | guards |
 //! |---|---|
-//! | [admit](Turn::admit) | unfinished turns of other hosts; an earlier command or install; the workloads on other nodes; etcd |
+//! | [admit](Turn::admit) | unfinished turns of other hosts; an earlier command or install; the homes; the workloads on other nodes; etcd |
 //! | [record](Turn::record) | the mounts, the network and the start of a container; the progress of a roll; the workloads |
-//! | [take down](Turn::take_down) | pin the services with local data; store the containers; stop tasks within their grace periods |
+//! | [take down](Turn::take_down) | create the blockers, and pin the services with local data; store the containers; stop tasks within their grace periods |
 //! | change | the steps of the phase: `before` hooks, an early install, the canary and the drain, the change itself |
 //! | [confirm](Turn::confirm) | the mounts, the network and the start of a container |
-//! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; unpin |
+//! | [give back](Turn::give_back) | after the return to service: start the containers; etcd; the workloads are ready; remove the pins and blockers |
 //! | [conclude](Turn::conclude) | after the `after` hooks: what was confirmed still works; no other service has died |
 //!
 //! The guards see only the effects of steps, so no phase can omit one. The phase manager checks
@@ -20,13 +20,14 @@ use phase::{Admission, AnyStep, Context, Effect, Failure, HostId, StepKind, Targ
 use tokio::time::Instant;
 
 use crate::baseline::{self, Baselines};
+use crate::data::pins::{self, Pins, Stop};
+use crate::data::upkeep;
 use crate::maintenance::agenda::progress::{self, Recorder};
 use crate::maintenance::earlier_work;
 use crate::run::{ClusterDomain, Hosts};
 use crate::safety::etcd;
 use crate::swarm::records::{Claim, NodeRecords};
 use crate::workloads::bystanders;
-use crate::workloads::data::pins::{self, Pins};
 use crate::workloads::stops::{self, Stops};
 use crate::workloads::wait::downtime::{self, Subject, interrupts};
 use crate::workloads::wait::{all_workers, conclusion};
@@ -69,6 +70,7 @@ impl Turn {
         let host = steps[0].host;
         if left.changes > 0 {
             Box::pin(baseline::admit(cx, host, hosts)).await?;
+            Box::pin(pins::end_pauses(cx, hosts)).await?;
             // The change of a broken host may be what the containers of the others need.
             if cx.run.protects_workloads() && !baseline::is_broken(&cx.run, host) {
                 Box::pin(stops::resume(cx, hosts, |other| other != host)).await?;
@@ -77,6 +79,11 @@ impl Turn {
         }
         let mut outage = None;
         if let Some(subject) = Subject::of(steps, hosts) {
+            if let Some(leader) = hosts.cluster.leader
+                && cx.run.protects_workloads()
+            {
+                upkeep::record_and_check(cx, hosts, leader).await;
+            }
             let records = NodeRecords::of(&cx.run, subject.node.as_ref());
             outage = Some(Outage {
                 _claim: records.claim().await,
@@ -122,7 +129,7 @@ impl Turn {
             Box::pin(pins.pin(cx, hosts)).await?;
         }
         if changes_host(step) {
-            Box::pin(stops.take_down(cx, step, hosts)).await?;
+            Box::pin(stops.take_down(cx, step, hosts, pins.has_any())).await?;
         }
         Ok(())
     }
@@ -136,8 +143,18 @@ impl Turn {
     async fn give_back(&mut self, cx: &Cx, step: &AnyStep, hosts: &Hosts) -> Result<(), Failure> {
         let is_back = interrupts(step) && self.left.interruptions == 0;
         let mut outage = if is_back { self.outage.as_mut() } else { None };
-        if let Some(Outage { pins, stops, .. }) = &mut outage {
-            Box::pin(pins.restore(cx)).await?;
+        if let Some(Outage { subject, stops, .. }) = &mut outage {
+            if stops.has_paused(cx) {
+                let node = subject.node.as_ref();
+                Box::pin(pins::hand_back(
+                    cx,
+                    subject.host,
+                    hosts,
+                    node,
+                    Stop::Restart,
+                ))
+                .await?;
+            }
             Box::pin(stops.start(cx, hosts)).await?;
             Box::pin(stops.replace_stale_tasks(cx, hosts)).await?;
         }
@@ -145,10 +162,24 @@ impl Turn {
         if let Some(progress) = &mut self.progress {
             progress.after(cx, step).await;
         }
-        if let Some(etcd) = &mut self.etcd {
-            etcd.after(cx, step).await?;
+        let waits = async {
+            if let Some(etcd) = &mut self.etcd {
+                etcd.after(cx, step).await?;
+            }
+            self.workloads.after(cx, step, hosts).await
+        };
+        // A replica that fails after its return needs its pin again.
+        let watch = async {
+            if let Some(Outage { pins, .. }) = &outage {
+                Box::pin(pins.watch(cx, None)).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            waited = waits => waited?,
+            never = watch => never,
         }
-        self.workloads.after(cx, step, hosts).await?;
         if let Some(Outage { pins, stops, .. }) = outage {
             Box::pin(stops.confirm(cx, hosts)).await?;
             Box::pin(pins.unpin(cx, hosts, since)).await?;
@@ -184,7 +215,7 @@ impl Admission<ClusterDomain> for Turn {
         if let Some(outage) = &self.outage
             && self.left.interruptions > 0
         {
-            outage.pins.watch(cx, step).await;
+            outage.pins.watch(cx, Some(step)).await;
         }
     }
 

@@ -11,7 +11,9 @@ use super::syntax::with_json_flag;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Install and change a cluster",
-        &["init", "plan", "apply", "patch", "roll", "reset", "bundle"],
+        &[
+            "init", "plan", "apply", "patch", "roll", "move", "reset", "bundle",
+        ],
     ),
     ("Back up and recover", &["backup", "restore", "recover"]),
     (

@@ -13,6 +13,7 @@ pub(crate) mod explain;
 pub(crate) mod init;
 pub(crate) mod man;
 pub(crate) mod migrate;
+pub(crate) mod move_service;
 pub(crate) mod patch;
 pub(crate) mod plan;
 pub(crate) mod recover;

@@ -14,10 +14,12 @@ use crate::baseline;
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::commands::switches;
+use crate::data::{move_service, pins, upkeep};
 use crate::diagnosis;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine;
 use crate::facts::{Facts, NodeState, Notes};
+use crate::forecast::{self, withheld};
 use crate::host::file_checks;
 use crate::maintenance::{agenda, hooks, patch};
 use crate::mke::{inspect_mke, readiness};
@@ -33,8 +35,6 @@ use crate::safety::{self, needs, preconditions};
 use crate::swarm::unlisted_nodes::is_slow;
 use crate::swarm::{install_settings, prune};
 use crate::turn::{self, Turn};
-use crate::workloads;
-use crate::workloads::forecast::withheld;
 use crate::workloads::wait::downtime;
 
 #[async_trait]
@@ -92,6 +92,7 @@ impl Domain for ClusterDomain {
         withheld::reset(&cx.run);
         new_nodes::note(hosts);
         Box::pin(baseline::examine(cx, hosts)).await;
+        move_service::examine(cx, hosts).await;
     }
 
     fn summarise(run: &Run, hosts: &States<Self>) -> Cluster {
@@ -185,7 +186,7 @@ impl Domain for ClusterDomain {
         msr::checks::warn_of_scheduling(cx, plan);
         let kubernetes = needs::check(cx, start, plan).await?;
         readiness::note_down_nodes(cx, start, plan).await;
-        workloads::forecast::announce(cx, start, plan, kubernetes).await
+        forecast::announce(cx, start, plan, kubernetes).await
     }
 
     async fn admit(
@@ -201,12 +202,13 @@ impl Domain for ClusterDomain {
         let network = Box::pin(new_nodes::test(cx, hosts)).await;
         // A former manager joins again without new facts of the leader.
         let fresh = match hosts.cluster.leader {
-            Some(leader) if cx.run.repairs_disaster() => {
+            Some(leader) if cx.run.repairs_disaster() || upkeep::needs_fresh_nodes(hosts) => {
                 Some(Box::pin(forced_engine::refreshed(cx, hosts, leader)).await?)
             }
             _ => None,
         };
         let hosts = fresh.as_ref().unwrap_or(hosts);
+        Box::pin(upkeep::pass_on(cx, hosts)).await?;
         let services = Box::pin(wait_for_services::conclude(cx, hosts)).await;
         Box::pin(turn::finish(cx, hosts)).await?;
         services?;
@@ -215,7 +217,9 @@ impl Domain for ClusterDomain {
         agenda::half_changed::conclude(cx, hosts)?;
         withheld::conclude(cx)?;
         Box::pin(engine::proxies::conclude(cx, hosts)).await?;
-        Box::pin(patch::verdict::conclude(cx, hosts)).await
+        Box::pin(patch::verdict::conclude(cx, hosts)).await?;
+        Box::pin(upkeep::conclude(cx, hosts)).await?;
+        pins::conclude(cx)
     }
 
     async fn conclude(cx: &Context<Self>, hosts: &Hosts) -> Result<(), Failure> {

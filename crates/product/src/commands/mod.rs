@@ -12,6 +12,7 @@ pub mod client_config;
 pub mod describe;
 pub(crate) mod domain;
 pub mod lists;
+pub mod move_service;
 pub mod patch;
 pub mod recover;
 pub mod report_leftovers;

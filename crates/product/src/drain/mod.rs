@@ -21,6 +21,7 @@ use rig::{Command, Effect};
 
 use crate::baseline;
 use crate::check_id::CheckId;
+use crate::data::pins::{self, Stop};
 use crate::drain::eviction::Eviction;
 use crate::kubernetes::objects::KubeNode;
 use crate::kubernetes::{Kubernetes, KubernetesError};
@@ -198,6 +199,7 @@ impl Node {
         baseline::confirm_node(cx, &self.id, hosts).await?;
         let returned = async {
             let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+            Box::pin(pins::hand_back(cx, host, hosts, &self.id, Stop::Drain)).await?;
             if let Some(kubernetes) = &kubernetes {
                 // MKE's agent looks after the kubelet, and does not run on a drained node.
                 self.change(cx, host, &Change::Restore).await?;
@@ -217,6 +219,7 @@ impl Node {
     ) -> Result<(), Failure> {
         let returned = async {
             let kubernetes = Kubernetes::connect(cx, self.leader, hosts).await?;
+            Box::pin(pins::hand_back(cx, host, hosts, &self.id, Stop::Drain)).await?;
             self.release(cx, host, kubernetes.as_ref()).await
         };
         returned.await.map_err(|failure| self.not_returned(failure))
@@ -352,7 +355,9 @@ fn not_emptied(
 ) -> Result<(), Failure> {
     let cure = match has_job {
         true => "the swarm does not move jobs: wait until the job has completed, or remove it",
-        false => "free resources on other nodes, or relax the workload's constraints",
+        false => {
+            "free resources on other nodes, or relax the constraints of a workload without data"
+        }
     };
     match cx.run.drain_policy() {
         DrainPolicy::Force => {

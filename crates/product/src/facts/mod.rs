@@ -49,7 +49,7 @@ pub use swarm::{
 };
 pub(crate) use swarm::{
     DATA_PATH_PORT, LABEL_CLUSTER, LABEL_CONFIGURED, LABEL_DOWNTIME, LABEL_DRAINED, LABEL_KIND,
-    LABEL_MOUNTS, LABEL_PAUSED, LABEL_PENDING_HOOKS,
+    LABEL_MOUNTS, LABEL_PAUSED, LABEL_PAUSED_FOR, LABEL_PENDING_HOOKS,
 };
 pub use system::{
     FileHashes, Files, Init, InterfaceAddress, Machine, Network, Os, Packages, System, Texts,

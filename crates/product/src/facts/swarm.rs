@@ -159,6 +159,10 @@ pub(crate) const LABEL_DRAINED: &str = "com.mirantis.launchpad.drained";
 /// Label of an active node that launchpad has paused before its drain. The node also has [`LABEL_DRAINED`].
 pub(crate) const LABEL_PAUSED: &str = "com.mirantis.launchpad.paused";
 
+/// Label of an active node that launchpad has paused while tasks return to another one. The value is
+/// the id of that node.
+pub(crate) const LABEL_PAUSED_FOR: &str = "com.mirantis.launchpad.paused-for";
+
 /// Label of managers with the name of the cluster.
 pub(crate) const LABEL_CLUSTER: &str = "com.mirantis.launchpad.cluster";
 

@@ -11,6 +11,7 @@ use phase::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::data::{pins, upkeep};
 use crate::drain::{self, DrainScope};
 use crate::kubernetes::Kubernetes;
 use crate::maintenance::demotion::demote;
@@ -194,6 +195,9 @@ impl Phase<ClusterDomain> for RemoveNodes {
     ) -> Result<(), Failure> {
         let (leader, node) = (step.host, step.change.node.as_str());
         record(cx, leader, node, hosts).await?;
+        // The node takes its labels with it.
+        upkeep::record(cx, hosts, leader).await;
+        Box::pin(pins::abandon(cx, hosts, leader, node)).await?;
         if step.change.is_manager {
             demote(cx, leader, node, hosts).await?;
         }

@@ -13,6 +13,8 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::check_id::CheckId;
+use crate::data::holds::{self, Moment};
+use crate::data::upkeep;
 use crate::discovery::gather;
 use crate::facts::{Availability, Facts, SwarmState};
 use crate::recovery::addresses::{Addresses, NODE_STATE};
@@ -25,7 +27,6 @@ use crate::swarm::majority::Leaderless;
 use crate::swarm::majority::has_mke;
 use crate::swarm::markers::mark;
 use crate::swarm::{nodes, pool_flags};
-use crate::workloads::data::holds::{self, Moment};
 use crate::workloads::read::containers::{self, Container};
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -151,6 +152,7 @@ impl Phase<ClusterDomain> for ForceNewSwarm {
             (false, false) => Moment::Later,
         };
         let strays = Box::pin(holds::keep_at_home(cx, &now, id, moment)).await?;
+        upkeep::record(cx, &now, id).await;
         let mut markers = vec![Marker::Forced.with("true")];
         markers.extend(strays.as_deref().map(|text| Marker::Strayed.with(text)));
         mark(cx, id, &now[id].facts, &markers).await?;

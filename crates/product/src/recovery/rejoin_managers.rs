@@ -9,6 +9,7 @@ use config::Stack;
 use phase::{Context, Disruption, Failure, LossKind, Phase, Plan, Resource, Scope, Step};
 use serde::Serialize;
 
+use crate::data::holds;
 use crate::facts::MkeOnHost;
 use crate::mke::parts;
 use crate::recovery::forced_engine;
@@ -21,7 +22,6 @@ use crate::swarm::markers::mark;
 use crate::swarm::{health, leave};
 use crate::tool::MKE;
 use crate::tool::names::{MKE_SERVER_CERTIFICATES, MKE_VOLUMES};
-use crate::workloads::data::holds;
 
 pub(crate) enum LeaveOldSwarm {
     FormerManagers,

@@ -14,12 +14,12 @@ use phase::{
 use serde::Serialize;
 
 use crate::check_id::CheckId;
+use crate::data::holds;
 use crate::recovery::forced_engine::refreshed;
 use crate::recovery::wait::{TIMEOUT, at_most};
 use crate::run::marker::Marker;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::markers;
-use crate::workloads::data::holds;
 use crate::workloads::text::list;
 use crate::workloads::wait::forced::{Lacking, Prospect, lacking};
 

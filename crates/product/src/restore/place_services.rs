@@ -18,6 +18,8 @@ use serde::Serialize;
 
 use crate::backup::store::VerifiedBackup;
 use crate::check_id::CheckId;
+use crate::data::holds;
+use crate::data::saved::{self, SavedService};
 use crate::engine::configure_mcr;
 use crate::facts::Facts;
 use crate::recovery::forced_engine::refreshed;
@@ -25,8 +27,6 @@ use crate::restore::validate_restore::restores_swarm;
 use crate::run::marker::Marker;
 use crate::run::retry::run_with_retry;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
-use crate::workloads::data::holds;
-use crate::workloads::data::saved::{self, SavedService};
 use crate::workloads::text::list;
 
 const FIND: &str = include_str!("find_storage.sh");

@@ -15,6 +15,7 @@ use crate::archive::stored_backup::{Part, SWARM_ADDRESS, SWARM_EXPIRES};
 use crate::backup::store::VerifiedBackup;
 use crate::catalogue::advice::has_address;
 use crate::check_id::CheckId;
+use crate::data::{holds, saved};
 use crate::facts::{Facts, SwarmState};
 use crate::host::upload::{Input, UploadProgress, upload};
 use crate::recovery::addresses::{self, Addresses};
@@ -28,7 +29,6 @@ use crate::run::situation::OldManagers;
 use crate::run::{Aspect, Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::node_changes::Change;
 use crate::swarm::{markers, nodes, pool_flags};
-use crate::workloads::data::{holds, saved};
 
 const UNPACK: &str = include_str!("restore_swarm.sh");
 

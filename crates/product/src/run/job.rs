@@ -24,6 +24,11 @@ pub enum Job {
     Recover {
         lost: BTreeSet<String>,
     },
+    /// Makes the host `to` the home of a service.
+    Move {
+        service: String,
+        to: HostId,
+    },
     /// Collects an offline bundle.
     Bundle,
 }

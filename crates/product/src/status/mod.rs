@@ -13,6 +13,7 @@
 //! | `products` | MKE and MSR |
 //! | `etcd`, `license` | alarms, members and size; expiry |
 //! | `services` | services that are dead, or lack replicas |
+//! | `data` | services that run without their data, or could |
 //! | `updates` | needed reboots, other updaters, the age of the last patch |
 //! | `unknown` | why something is unknown |
 //! | `groups` | how many managers and replicas may fail |
@@ -20,6 +21,7 @@
 
 mod backups;
 mod certificates;
+mod data;
 mod etcd;
 mod groups;
 mod license;
@@ -51,6 +53,7 @@ pub use self::unknown::Unknown;
 use self::problem::Problems;
 use crate::catalogue::Catalogue;
 use crate::check_id::CheckId;
+use crate::data::whereabouts::Whereabouts;
 use crate::diagnosis::{self, Reader};
 use crate::mke::checks::unsupported_release;
 use crate::mke::etcd::Etcd;
@@ -80,6 +83,8 @@ pub struct Status {
     pub last_backup: Option<Backup>,
     /// The oldest of the hosts' last patches, in seconds since the Unix epoch.
     pub last_patch: Option<i64>,
+    /// The services with data.
+    pub data: Vec<Whereabouts>,
     /// `None` if no member answers.
     pub etcd: Option<Etcd>,
     /// `None` if no manager reports it.
@@ -113,6 +118,8 @@ impl Status {
         problems.extend(untested);
         services::check(survey, &mut problems);
         problems.name_live_run();
+        // A live run does not excuse these.
+        data::check(survey, &mut problems);
         let license = license::check(hosts, now, &mut problems);
         let certificate_days = certificates::check(survey, now, &mut problems);
         let versions = versions::check(hosts, &mut problems);
@@ -145,6 +152,7 @@ impl Status {
             certificate_days,
             last_backup,
             last_patch,
+            data: survey.data.services.clone(),
             is_identified: Catalogue::of(hosts).is_identified(),
             problems: problems.sorted(),
             unknown: Vec::new(),

@@ -1,4 +1,4 @@
-//! Reports services that are dead or have left their data, and missing mounts. Warns of services that lack
+//! Reports services that are dead, and missing mounts. Warns of services that lack
 //! some replicas, are paused or are in doubt, and of unfinished downtimes.
 
 use config::Suggest;
@@ -6,12 +6,11 @@ use config::Suggest;
 use super::Survey;
 use super::problem::Problems;
 use crate::check_id::CheckId;
-use crate::diagnosis::hint::slow_hint;
 use crate::facts::LABEL_MOUNTS;
-use crate::run::{Hosts, lock};
+use crate::run::Hosts;
 use crate::swarm::unlisted_nodes::host_of;
 use crate::workloads::outages::Outage;
-use crate::workloads::shortages::{Lacking, Pinned, Unfinished};
+use crate::workloads::shortages::{Lacking, Unfinished};
 use crate::workloads::text::list;
 
 const HINT: &str = "see `docker service ps --no-trunc NAME` on a manager; \
@@ -28,7 +27,6 @@ pub(super) fn check(survey: &Survey, problems: &mut Problems<'_>) {
 
 fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
     missing_mounts(survey, problems);
-    moved(survey, problems);
     let found = match &survey.services {
         None => return,
         Some(Ok(found)) => found,
@@ -67,7 +65,6 @@ fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
         let hint = unproven.hint.as_deref().unwrap_or_default();
         problems.push(CheckId::WorkloadUnproven.warning(None, &unproven.message, hint));
     }
-    pins(&survey.hosts, &found.pinned, problems);
     missing_replicas(&found.lacking, problems);
     paused_updates(&found.lacking, problems);
 }
@@ -99,69 +96,6 @@ fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
     if let Some(others) = counts(Outage::Tolerated) {
         let message = format!("services lack replicas: {others}");
         problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
-    }
-}
-
-/// Reports the services that run without the data of their earlier tasks.
-fn moved(survey: &Survey, problems: &mut Problems<'_>) {
-    let services = match &survey.moved {
-        Ok(services) => services,
-        Err(failure) => {
-            let message = format!("it is unknown whether services have left their data: {failure}");
-            let hint = slow_hint("see `docker service ps NAME` for each service with a volume");
-            return problems.push(CheckId::WorkloadsUnknown.error(None, message, hint));
-        }
-    };
-    for moved in services {
-        let message = format!(
-            "the service `{}` has moved from {} to {}, without its local data: {}",
-            moved.service,
-            moved.from,
-            moved.to,
-            list(moved.storage.iter(), ", ")
-        );
-        let hint = format!(
-            "find the node with the right data, and run `docker service update --constraint-add \
-             node.hostname==NODE {}` on a manager. If the data does not matter, list the service \
-             in `spec.update.ignoreWorkloads`",
-            rig::shell::show([moved.service.as_str()])
-        );
-        problems.push(CheckId::LocalVolume.error(None, message, hint));
-    }
-}
-
-/// Warns of the pins that runs have left.
-fn pins(hosts: &Hosts, pinned: &[Pinned], problems: &mut Problems<'_>) {
-    for pin in pinned {
-        let service = &pin.service;
-        let node = hosts.cluster.nodes.get(&pin.node);
-        let (message, hint) = match node.filter(|node| !node.is_down()) {
-            // A live run removes its own pins.
-            _ if node.is_some() && lock::holder(hosts).is_some() => continue,
-            Some(node) => (
-                format!(
-                    "launchpad has pinned the service `{service}` to {}, which has its data",
-                    node.hostname
-                ),
-                format!(
-                    "`{}` removes the pin once a replica is ready there",
-                    hosts.run.config.command_line(Suggest::Apply)
-                ),
-            ),
-            None => (
-                format!(
-                    "launchpad has pinned the service `{service}` to the node that has its data, \
-                     and that node ({}) is gone",
-                    node.map_or(&pin.node, |node| &node.hostname)
-                ),
-                format!(
-                    "bring the node back. To start the service elsewhere, without that data, \
-                     run `{}`",
-                    pin.lift()
-                ),
-            ),
-        };
-        problems.push(CheckId::LocalVolume.warning(None, message, hint));
     }
 }
 

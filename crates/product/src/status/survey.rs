@@ -16,6 +16,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::login::{self, Login};
+use crate::data::whereabouts::{self, Report};
 use crate::diagnosis::hint::{TOO_LATE, run_hint};
 use crate::discovery::gather_with;
 use crate::engine::inspect_engine_storage;
@@ -33,11 +34,13 @@ use crate::run::failure::with_stderr;
 use crate::run::standing::Unread;
 use crate::run::{Hosts, Run};
 use crate::tool::names::MKE_ETCD;
-use crate::workloads::data::moved::Moved;
 use crate::workloads::shortages::{self, Listing, Shortages, Unfinished};
 
-/// The time limit without `--timeout`. The test of the overlay network may take longer.
+/// The time limit without `--timeout`. The tests of the overlay network and of storage may take longer.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(15);
+
+/// How long hosts may take to describe their storage. A host that does not answer has used up the limit.
+const STORAGE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Keeps the deadline within the range of the clock.
 const MAX_LIMIT: Duration = Duration::from_secs(86_400);
@@ -55,8 +58,8 @@ pub struct Survey {
     pub(super) login: Option<Result<Login, Failure>>,
     /// The services that lack replicas. `None` if no manager can list the swarm.
     pub(super) services: Option<Result<Shortages, Failure>>,
-    /// The services that run without their data.
-    pub(super) moved: Result<Vec<Moved>, Failure>,
+    /// Where the data of the services is.
+    pub(super) data: Report,
     /// What the test of the overlay network has found.
     pub(super) overlay: Vec<Finding>,
 }
@@ -75,7 +78,7 @@ impl Survey {
             hosts,
             served: BTreeMap::new(),
             login: None,
-            moved: Ok(Vec::new()),
+            data: Report::default(),
             overlay: Vec::new(),
             services: Some(Ok(Shortages {
                 pinned: Vec::new(),
@@ -162,9 +165,9 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, chosen: Option<Du
     let listed = listing.iter().flatten().next();
     let used = listed.map(Listing::network_use);
     let deadline = chosen.map(|_| asking.deadline + second);
-    let (overlay, moved) = tokio::join!(
+    let (overlay, data) = tokio::join!(
         overlay::survey::health(&hosts, used.as_ref(), deadline),
-        moved(&hosts, listed, asking.deadline + second)
+        data(&hosts, listed, deadline)
     );
     let services = listing.map(|read| Ok(shortages::judge(read?, &hosts)));
     let closing = join_all(run.connected_hosts().into_values().map(Host::close));
@@ -175,21 +178,17 @@ pub async fn survey(run: Arc<Run>, mut connecting: Connecting, chosen: Option<Du
         served,
         login,
         services,
-        moved,
+        data,
         overlay,
     }
 }
 
-async fn moved(
-    hosts: &Hosts,
-    listing: Option<&Listing>,
-    deadline: Instant,
-) -> Result<Vec<Moved>, Failure> {
+async fn data(hosts: &Hosts, listing: Option<&Listing>, deadline: Option<Instant>) -> Report {
     let Some(listing) = listing else {
-        return Ok(Vec::new());
+        return Report::default();
     };
-    let moved = timeout_at(deadline, Box::pin(listing.moved(hosts))).await;
-    moved.unwrap_or_else(|_elapsed| Err(Failure::new(TOO_LATE)))
+    let deadline = deadline.unwrap_or_else(|| Instant::now() + STORAGE_LIMIT);
+    Box::pin(whereabouts::of_all(hosts, &listing.services, deadline)).await
 }
 
 /// What the connection to each host goes through.

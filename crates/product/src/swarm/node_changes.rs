@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
-use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PAUSED, NodeState};
+use crate::facts::{self, Availability, LABEL_DRAINED, LABEL_PAUSED, LABEL_PAUSED_FOR, NodeState};
 use crate::run::failure::explain;
 use crate::run::linux_host::LinuxHost;
 use crate::run::marker::Marker;
@@ -38,6 +38,9 @@ pub(crate) type NodeLabels = BTreeMap<String, BTreeMap<String, Option<String>>>;
 
 /// Returns the availability that the administrator has chosen, disregarding a drain or pause by launchpad.
 pub(crate) fn chosen_availability(node: &facts::Node) -> Availability {
+    if node.availability == Availability::Pause && node.labels.contains_key(LABEL_PAUSED_FOR) {
+        return Availability::Active;
+    }
     let label = node.labels.get(LABEL_DRAINED);
     let is_paused =
         node.availability == Availability::Pause && node.labels.contains_key(LABEL_PAUSED);
@@ -74,6 +77,8 @@ pub(crate) enum Change {
     Pause,
     /// Reverts `Pause`, but no drain.
     Unpause,
+    /// Ends the pause that [`LABEL_PAUSED_FOR`] records.
+    EndPause,
     /// Drains the node and sets [`LABEL_DRAINED`] in one update.
     Drain,
     /// Sets only [`LABEL_DRAINED`], before pods are evicted.
@@ -136,6 +141,13 @@ impl Change {
                 if matches!(self, Self::Drain) {
                     remove(labels, LABEL_PAUSED);
                     spec.insert("Availability".to_owned(), Value::from("drain"));
+                }
+            }
+            Self::EndPause if labels.get(LABEL_PAUSED_FOR).is_none() => return false,
+            Self::EndPause => {
+                remove(labels, LABEL_PAUSED_FOR);
+                if availability == Some("pause") {
+                    spec.insert("Availability".to_owned(), Value::from("active"));
                 }
             }
             Self::Release => remove(labels, LABEL_HELD),
@@ -265,6 +277,11 @@ impl NodeQueue {
             }
         }
         Ok(results)
+    }
+
+    /// Holds all other updates back, until the result is dropped.
+    pub(crate) async fn hold(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.turn.lock().await
     }
 
     fn jobs(&self) -> MutexGuard<'_, Vec<Job>> {

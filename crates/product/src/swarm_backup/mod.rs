@@ -25,13 +25,13 @@ use crate::backup::origin::origin;
 use crate::backup::store::{BackupWriter, Backups};
 use crate::backup::stream::cannot_write;
 use crate::check_id::CheckId;
+use crate::data::{saved, upkeep};
 use crate::facts::Facts;
 use crate::host::checks::privilege;
 use crate::run::receive::{ChunkSink, Transfer, receive};
 use crate::run::{Cluster, ClusterDomain, Hosts, Run};
 use crate::swarm::majority::stale_copy;
 use crate::swarm::{cluster_name, nodes, pool_flags};
-use crate::workloads::data::saved;
 
 const BACK_UP: &str = include_str!("copy_state.sh");
 const FAILED: &str = "cannot back up the swarm";
@@ -100,6 +100,8 @@ impl Phase<ClusterDomain> for BackUpSwarm {
         let (id, hosts) = (step.host, &*hosts);
         let mut details = details(&hosts[id].facts);
         let storage = saved::list(cx, hosts, id).await?;
+        // This precedes the copy, so that the backup has the homes.
+        upkeep::record_and_check(cx, hosts, id).await;
         details.extend(storage.map(|text| (SWARM_STORAGE.to_owned(), text)));
 
         let mut attempts = 0;

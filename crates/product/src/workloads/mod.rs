@@ -31,28 +31,26 @@
 //! |---|---|
 //! | `text` | lists of workloads in messages |
 //! | `ids` | the identifiers of nodes and workloads |
+//! | `pin` | the marks of a pin |
 //! | `service_spec`, `model` | the specification of a service; replicas, in one form for all kinds of workload |
 //! | `read` | queries the swarm, Kubernetes and the engines |
 //! | `edit` | writes to a service |
 //! | `decide` | records, verdicts and admission, without I/O |
 //! | `wait` | accompanies the steps of a run, and stores the records |
-//! | `data` | keeps services on the node that has their data |
 //! | `stops` | gives tasks their grace periods, and starts what no restart policy brings back |
 //! | `bystanders` | notices a service that dies on another node |
-//! | `forecast` | the outages and risks in the plan |
 //! | `outages` | tells a dead service from one that is being deployed |
 //! | `shortages` | what `status` needs |
 
 pub(crate) mod bystanders;
-pub(crate) mod data;
-mod decide;
-mod edit;
-pub(crate) mod forecast;
-mod ids;
-mod model;
+pub(crate) mod decide;
+pub(crate) mod edit;
+pub(crate) mod ids;
+pub(crate) mod model;
 pub(crate) mod outages;
+pub(crate) mod pin;
 pub(crate) mod read;
-mod service_spec;
+pub(crate) mod service_spec;
 pub(crate) mod shortages;
 pub(crate) mod stops;
 pub(crate) mod text;

@@ -313,11 +313,7 @@ impl Workload {
 
     /// Returns whether it keeps data that a further replica would lack, or would have to share.
     pub(crate) fn has_data(&self) -> bool {
-        self.has_claim
-            || self
-                .spec
-                .as_ref()
-                .is_some_and(|spec| spec.home.is_some() || !spec.local_volumes().is_empty())
+        self.has_claim || self.spec.as_ref().is_some_and(|spec| spec.storage.is_local)
     }
 
     pub(crate) fn is_service(&self) -> bool {

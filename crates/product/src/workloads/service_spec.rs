@@ -11,15 +11,15 @@ use serde_json::{Map, Value};
 
 use crate::facts::{Node, NodePlatform};
 use crate::swarm::node_changes::takes_tasks;
+use crate::workloads::pin::{
+    Hold, LABEL_PIN, LABEL_UNDO, Undo, node_constraint, replica_constraint, replica_label,
+};
 
 /// The length of an id in `docker service ls`.
 pub(crate) const SHORT_ID: usize = 12;
 
 /// The nodes of the swarm, by their ids.
 pub(crate) type Nodes = BTreeMap<String, Node>;
-
-/// Label of a service that launchpad has pinned, with the id of the node. This is stored data.
-pub(crate) const LABEL_PIN: &str = "com.mirantis.launchpad.pin";
 
 /// How long a task may shut down by default, and whenever its engine stops.
 pub(crate) const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(10);
@@ -60,15 +60,32 @@ pub(crate) struct ServiceSpec {
     previous_spec: Option<IgnoredAny>,
     #[serde(default)]
     update_status: Value,
-    /// The volumes that all eligible nodes have on shared storage, although the service does not say so.
     #[serde(skip)]
-    pub(crate) shared_volumes: Vec<String>,
-    /// The node on which a pin holds the service whenever that node goes down.
-    #[serde(skip)]
-    pub(crate) home: Option<String>,
+    pub(crate) storage: StorageNote,
     /// Changes if the owner changes the tasks or their number.
     #[serde(skip)]
     pub(crate) digest: u64,
+}
+
+/// What the run has found out about the storage of a service. The managers do not know it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct StorageNote {
+    /// Whether a replica on another node would lack something.
+    pub(crate) is_local: bool,
+    /// The nodes on which the service is held whenever one of them goes down.
+    pub(crate) hold: Option<Hold>,
+}
+
+/// A mount of a service. Its source may have templates.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct Mount {
+    #[serde(rename = "Type")]
+    pub(crate) kind: String,
+    pub(crate) source: String,
+    pub(crate) target: String,
+    pub(crate) read_only: bool,
+    pub(crate) volume_options: Value,
 }
 
 /// Counts the changes of a service.
@@ -101,7 +118,8 @@ struct Template {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Container {
-    mounts: Vec<Value>,
+    image: String,
+    mounts: Vec<Mount>,
     healthcheck: Value,
     /// In nanoseconds.
     stop_grace_period: Option<u64>,
@@ -138,13 +156,12 @@ pub(crate) enum Condition {
 impl ServiceSpec {
     /// Parses one service, and computes its digest.
     pub(crate) fn parse(json: &str) -> Option<Self> {
-        let mut document: Value = serde_json::from_str(json).ok()?;
+        let document: Value = serde_json::from_str(json).ok()?;
         let mut parsed = Self::deserialize(&document).ok()?;
-        let spec = &mut document["Spec"];
-        let placement = spec["TaskTemplate"]["Placement"].as_object_mut();
-        placement.and_then(|placement| placement.remove("Constraints"));
+        let spec = &document["Spec"];
         let mut hasher = DefaultHasher::new();
-        [&spec["TaskTemplate"], &spec["Mode"]].hash(&mut hasher);
+        [&without_own_edits(&spec["TaskTemplate"]), &spec["Mode"]].hash(&mut hasher);
+        parsed.own_per_node().hash(&mut hasher);
         parsed.own_constraints().for_each(|it| it.hash(&mut hasher));
         parsed.digest = hasher.finish();
         Some(parsed)
@@ -164,19 +181,43 @@ impl ServiceSpec {
         &self.spec.task_template.placement.constraints
     }
 
-    /// Returns the id of the node to which launchpad has pinned the service.
+    /// Returns the id of the node for whose turn launchpad has pinned the service.
     pub(crate) fn pin(&self) -> Option<&str> {
+        self.pin_constraint()?;
+        self.spec.labels[LABEL_PIN].as_str()
+    }
+
+    pub(crate) fn pin_constraint(&self) -> Option<String> {
         let node = self.spec.labels[LABEL_PIN].as_str()?;
-        self.constraints()
-            .contains(&pin_constraint(node))
-            .then_some(node)
+        let forms = [replica_constraint(self.short_id()), node_constraint(node)];
+        forms
+            .into_iter()
+            .find(|form| self.constraints().contains(form))
+    }
+
+    /// Returns what launchpad has changed besides the constraints.
+    pub(crate) fn undo(&self) -> Option<Undo> {
+        serde_json::from_str(self.spec.labels[LABEL_UNDO].as_str()?).ok()
     }
 
     /// Returns the constraints without the pin.
-    fn own_constraints(&self) -> impl Iterator<Item = &String> {
-        let pin = self.pin().map(pin_constraint);
+    pub(crate) fn own_constraints(&self) -> impl Iterator<Item = &String> {
+        let pin = self.pin_constraint();
         let all = self.constraints().iter();
         all.filter(move |constraint| Some(*constraint) != pin.as_ref())
+    }
+
+    /// Returns whether one of the owner's constraints requires a node label to be `true`.
+    pub(crate) fn requires_label(&self, label: &str) -> bool {
+        let mut pairs = self.own_constraints().filter_map(|it| it.split_once("=="));
+        pairs.any(|(key, value)| {
+            key.trim().strip_prefix("node.labels.") == Some(label)
+                && value.trim().eq_ignore_ascii_case("true")
+        })
+    }
+
+    pub(crate) fn image(&self) -> &str {
+        &self.spec.task_template.container_spec.image
     }
 
     pub(crate) fn restart_policy(&self) -> &RestartPolicy {
@@ -262,72 +303,47 @@ impl ServiceSpec {
         )
     }
 
-    /// Returns the maximum number of tasks on one node.
+    pub(crate) fn was_rolled_back(&self) -> bool {
+        let state = self.update_status["State"].as_str();
+        state.is_some_and(|state| state.starts_with("rollback_"))
+    }
+
+    /// Returns the fixed ports that it publishes only on the nodes of its tasks.
+    pub(crate) fn host_ports(&self) -> impl Iterator<Item = u64> {
+        let ports = self.spec.endpoint_spec["Ports"].as_array().into_iter();
+        ports
+            .flatten()
+            .filter(|port| port["PublishMode"] == "host")
+            .filter_map(|port| port["PublishedPort"].as_u64().filter(|port| *port > 0))
+    }
+
+    /// Returns the maximum number of tasks on one node while one of its nodes is down.
     pub(crate) fn per_node(&self) -> usize {
-        let mut ports = self.spec.endpoint_spec["Ports"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let is_fixed = |port: &Value| {
-            port["PublishMode"] == "host" && port["PublishedPort"].as_u64() > Some(0)
-        };
-        match self.spec.task_template.placement.max_replicas {
-            _ if ports.any(is_fixed) => 1,
+        match &self.storage.hold {
+            Some(hold) if hold.is_one_per_node => 1,
+            _ => self.own_per_node(),
+        }
+    }
+
+    /// Returns the maximum number of tasks on one node, without any pin.
+    pub(crate) fn own_per_node(&self) -> usize {
+        let stored = self.spec.task_template.placement.max_replicas;
+        let replaced = self.pin().and_then(|_| self.undo()?.max_replicas);
+        match replaced.unwrap_or(stored) {
+            _ if self.host_ports().next().is_some() => 1,
             0 => usize::MAX,
             most => most,
         }
     }
 
-    pub(crate) fn has_mounts(&self) -> bool {
-        !self.mounts().is_empty()
-    }
-
-    fn mounts(&self) -> &[Value] {
+    pub(crate) fn mounts(&self) -> &[Mount] {
         &self.spec.task_template.container_spec.mounts
-    }
-
-    fn writable_mounts(&self) -> impl Iterator<Item = &Value> {
-        self.mounts().iter().filter(|it| it["ReadOnly"] != true)
-    }
-
-    /// Returns the named volumes whose data is on the node of a task, and outlives the task.
-    pub(crate) fn local_volumes(&self) -> Vec<&str> {
-        let mounts = self.mounts().iter();
-        mounts.filter_map(|it| self.local_volume(it)).collect()
-    }
-
-    /// Returns those of them that the service can write to.
-    pub(crate) fn writable_volumes(&self) -> Vec<&str> {
-        let mounts = self.writable_mounts();
-        mounts.filter_map(|it| self.local_volume(it)).collect()
-    }
-
-    fn local_volume<'m>(&self, mount: &'m Value) -> Option<&'m str> {
-        let name = mount["Source"].as_str().filter(|name| !name.is_empty())?;
-        let driver = &mount["VolumeOptions"]["DriverConfig"];
-        let is_new_for_each_task = name.contains(".Task.ID") || name.contains(".Task.Name");
-        let is_local = mount["Type"] == "volume"
-            && is_local_driver(&driver["Name"], &driver["Options"])
-            && driver["Options"]["type"] != "tmpfs"
-            && !self.shared_volumes.iter().any(|shared| shared == name);
-        (is_local && !is_new_for_each_task).then_some(name)
-    }
-
-    /// Returns the directory of the host that a volume of the driver `local` only binds.
-    pub(crate) fn directory_of(&self, volume: &str) -> Option<&str> {
-        let mount = self.mounts().iter().find(|it| it["Source"] == volume)?;
-        let options = &mount["VolumeOptions"]["DriverConfig"]["Options"];
-        let is_bind = options["o"].as_str()?.contains("bind");
-        is_bind.then_some(options["device"].as_str()?)
-    }
-
-    pub(crate) fn writable_bind_sources(&self) -> impl Iterator<Item = &str> {
-        bind_sources(self.writable_mounts())
     }
 
     /// Returns the paths of the host that its tasks bind-mount.
     pub(crate) fn bind_sources(&self) -> impl Iterator<Item = &str> {
-        bind_sources(self.mounts().iter())
+        let binds = self.mounts().iter().filter(|mount| mount.kind == "bind");
+        binds.map(|mount| mount.source.as_str())
     }
 
     /// Returns the ids of the nodes that can run the service while launchpad does not drain them. A
@@ -341,18 +357,25 @@ impl ServiceSpec {
 
     /// Returns whether a constraint or a pin is known to exclude a node.
     pub(crate) fn excludes(&self, id: &str, node: &Node) -> bool {
-        let home = self.home.as_deref().or(self.pin());
-        home.is_some_and(|home| home != id) || self.violates(id, node)
+        let is_held_elsewhere = match (&self.storage.hold, self.pin()) {
+            (Some(hold), _) => !hold.nodes.contains(id),
+            (None, Some(pin)) => {
+                pin != id && !node.labels.contains_key(&replica_label(self.short_id()))
+            }
+            (None, None) => false,
+        };
+        is_held_elsewhere || self.violated(id, node).is_some()
     }
 
     /// Returns whether the service could run on a node if that were active, and without any pin.
     pub(crate) fn permits(&self, id: &str, node: &Node) -> bool {
-        !self.violates(id, node) && self.supports(node)
+        self.violated(id, node).is_none() && self.supports(node)
     }
 
-    fn violates(&self, id: &str, node: &Node) -> bool {
+    /// Returns a constraint of the owner that is known to exclude a node.
+    pub(crate) fn violated(&self, id: &str, node: &Node) -> Option<&String> {
         self.own_constraints()
-            .any(|it| satisfies(id, node, it) == Some(false))
+            .find(|it| satisfies(id, node, it) == Some(false))
     }
 
     fn supports(&self, node: &Node) -> bool {
@@ -373,21 +396,17 @@ impl ServiceSpec {
     }
 }
 
-/// Returns the constraint that pins a service to a node.
-pub(crate) fn pin_constraint(node: &str) -> String {
-    format!("node.id=={node}")
-}
-
-fn bind_sources<'m>(mounts: impl Iterator<Item = &'m Value>) -> impl Iterator<Item = &'m str> {
-    mounts
-        .filter(|mount| mount["Type"] == "bind")
-        .filter_map(|mount| mount["Source"].as_str())
-}
-
-/// Returns whether a volume with this driver keeps its data on its node.
-pub(crate) fn is_local_driver(name: &Value, options: &Value) -> bool {
-    let system = options["type"].as_str().unwrap_or_default();
-    matches!(name.as_str(), None | Some("local")) && !is_network_file_system(system)
+/// Returns the specification of tasks without the keys that launchpad edits.
+pub(crate) fn without_own_edits(template: &Value) -> Value {
+    let mut template = template.clone();
+    if let Some(placement) = template.get_mut("Placement").and_then(Value::as_object_mut) {
+        placement.remove("Constraints");
+        placement.remove("MaxReplicas");
+    }
+    if let Some(template) = template.as_object_mut() {
+        template.remove("ForceUpdate");
+    }
+    template
 }
 
 /// Any other type counts as local, because a needless pin loses no data.
@@ -487,24 +506,5 @@ mod tests {
                 "{placement}"
             );
         }
-    }
-
-    #[test]
-    fn only_named_volumes_on_the_node_are_local() {
-        let volume = |name, driver| json!({ "Type": "volume", "Source": name, "VolumeOptions": { "DriverConfig": driver } });
-        let mounts = [
-            volume("plain", json!(null)),
-            volume(
-                "share",
-                json!({ "Name": "local", "Options": { "type": "nfs4" } }),
-            ),
-            volume("block", json!({ "Name": "rexray" })),
-            json!({ "Type": "volume" }),
-            json!({ "Type": "bind", "Source": "/srv" }),
-        ];
-
-        let spec = spec(&json!({ "ContainerSpec": { "Mounts": mounts } }));
-
-        assert_eq!(spec.local_volumes(), ["plain"]);
     }
 }

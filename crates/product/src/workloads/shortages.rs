@@ -8,8 +8,6 @@ use tokio::time::Instant;
 
 use crate::facts::{Availability, LABEL_DOWNTIME, Node, NodeState};
 use crate::run::{Hosts, Run};
-use crate::workloads::data::holds;
-use crate::workloads::data::moved::{self, Moved};
 use crate::workloads::decide::findings::{Evidence, Findings};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::decide::record::Entry;
@@ -32,16 +30,9 @@ pub(crate) struct Shortages {
 
 /// A service that launchpad has pinned.
 pub(crate) struct Pinned {
-    pub(crate) service: String,
+    pub(crate) service: Workload,
     /// The id of its node.
     pub(crate) node: String,
-}
-
-impl Pinned {
-    /// Returns the command that removes the pin.
-    pub(crate) fn lift(&self) -> String {
-        holds::release_command(&self.service, &self.node)
-    }
 }
 
 /// A service that lacks tasks, or the rest of an update.
@@ -74,7 +65,7 @@ struct OnlyServices<'a> {
 /// The answers of one manager.
 pub(crate) struct Listing {
     nodes: Nodes,
-    services: Services,
+    pub(crate) services: Services,
 }
 
 /// What the services need of the swarm's network.
@@ -89,10 +80,6 @@ pub(crate) struct NetworkUse {
 }
 
 impl Listing {
-    pub(crate) async fn moved(&self, hosts: &Hosts) -> Result<Vec<Moved>, Failure> {
-        moved::find(hosts, &self.nodes, &self.services).await
-    }
-
     pub(crate) fn network_use(&self) -> NetworkUse {
         let mut used = NetworkUse::default();
         for service in self.services.workloads.values() {
@@ -187,7 +174,7 @@ pub(crate) fn judge(listing: Listing, hosts: &Hosts) -> Shortages {
         .collect();
     let pinned = found.workloads.values().filter_map(|service| {
         Some(Pinned {
-            service: service.name.clone(),
+            service: service.clone(),
             node: service.spec.as_ref()?.pin()?.to_owned(),
         })
     });

@@ -1,6 +1,7 @@
 //! Formats the status for one screen.
 
 use product::check_id::CheckId;
+use product::data::whereabouts::{State, Whereabouts};
 use product::facts::Health;
 use product::mke::etcd::Etcd;
 use product::status::{Group, Level, License, Problem, Status};
@@ -14,6 +15,9 @@ const COLUMNS: usize = 80;
 /// The height of a standard terminal, without the line of the prompt.
 pub(super) const ROWS: usize = 23;
 
+/// The number of services with data that one screen names.
+const DATA_ROWS: usize = 3;
+
 /// Returns the verdict, the figures, and as many problems as fit into `rows`, but at least one.
 pub(super) fn text(
     status: &Status,
@@ -23,7 +27,8 @@ pub(super) fn text(
     style: Style,
 ) -> String {
     let mut lines = vec![verdict];
-    for (name, value) in figures(status, now) {
+    let most = if rows == usize::MAX { rows } else { DATA_ROWS };
+    for (name, value) in figures(status, now, most) {
         let line = Line::info(format!("  {name:<14}{}", printable(&value)));
         lines.extend(wrap(&line, style));
     }
@@ -85,7 +90,8 @@ pub(super) fn verdict(status: &Status, services_down: usize, style: Style) -> St
     format!("{}: {verdict}{counts}", printable(&status.cluster))
 }
 
-fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
+/// Names at most `most` services with data.
+fn figures(status: &Status, now: i64, most: usize) -> Vec<(&'static str, String)> {
     let or_unknown = |parts: Vec<String>| match parts.is_empty() {
         true => "unknown".to_owned(),
         false => parts.join(", "),
@@ -140,6 +146,11 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
             ("End of life", end_of_life(status, now)),
         ]);
     }
+    let shown = status.data.iter().take(most).map(data);
+    let more = status.data.len().saturating_sub(most);
+    let more = (more > 0).then(|| format!("{}: add `--all`", count(more, "more service")));
+    let names = std::iter::once("Data").chain(std::iter::repeat(""));
+    all.extend(names.zip(shown.chain(more)));
     all.push(("Last backup", backup));
     all.extend(
         status
@@ -147,6 +158,25 @@ fn figures(status: &Status, now: i64) -> Vec<(&'static str, String)> {
             .map(|time| ("Last patch", age(now - time))),
     );
     all
+}
+
+fn data(service: &Whereabouts) -> String {
+    let home = service.home.as_deref().unwrap_or_default();
+    let runs_on = service.runs_on.join(", ");
+    let place = match service.state {
+        State::Home => format!("home {home}"),
+        State::Away => format!("home {home}, but runs on {runs_on}"),
+        State::Lost => format!("home {home}, which was removed"),
+        State::InDoubt | State::Unknown => "home unknown".to_owned(),
+        State::Unrecorded | State::PerReplica if runs_on.is_empty() => "not running".to_owned(),
+        State::Unrecorded => format!("on {runs_on}, no home yet"),
+        State::PerReplica if service.runs_on.len() > DATA_ROWS => {
+            format!("on {}", count(service.runs_on.len(), "node"))
+        }
+        State::PerReplica => format!("on {runs_on}"),
+        State::Unprotectable => format!("on {runs_on}, in an anonymous volume"),
+    };
+    format!("{}: {place}", service.service)
 }
 
 fn end_of_life(status: &Status, now: i64) -> String {

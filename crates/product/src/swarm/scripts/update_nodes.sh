@@ -5,8 +5,9 @@
 set -eu
 while read -r node version spec; do
   {
-    answer=$(curl -sS --max-time 60 --unix-socket /var/run/docker.sock \
-      -H 'Content-Type: application/json' -w ' %{http_code}' --data-binary "$spec" \
+    # The labels of a manager can exceed the limit for an argument.
+    answer=$(printf '%s' "$spec" | curl -sS --max-time 60 --unix-socket /var/run/docker.sock \
+      -H 'Content-Type: application/json' -w ' %{http_code}' --data-binary @- \
       "http://localhost/nodes/$node/update?version=$version" 2>&1) || :
     printf '%s %s\n' "$node" "$(printf '%s' "$answer" | tr '\n' ' ')"
   } &

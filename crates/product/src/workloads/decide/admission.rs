@@ -394,6 +394,11 @@ impl Candidate<'_> {
             let name = self.ledger.name(other.id());
             return Some(Obstacle::Queued(format!("{name} is changed alone")));
         }
+        // A constraint cannot tell replicas apart, so each finds its data only if one node is free.
+        if let Some(other) = self.shares_hold() {
+            let name = self.ledger.name(other.id());
+            return Some(Obstacle::Queued(format!("{name} is changed first")));
+        }
         let mut working = self
             .node
             .stopped()
@@ -418,6 +423,18 @@ impl Candidate<'_> {
                     .any(|(_, one)| one.is_service() && one.is_redundant());
                 moves_tasks.then_some(Obstacle::Recovering(reason))
             })
+    }
+
+    /// Returns a node in its downtime on which a service is held that is held on this one, too.
+    fn shares_hold(&self) -> Option<&NodeDown> {
+        let specs = self.input.services.values().flat_map(|it| &it.spec);
+        let mut holds = specs
+            .filter_map(|spec| spec.storage.hold.as_ref())
+            .filter(|hold| hold.nodes.contains(self.node.id().as_ref()));
+        holds.find_map(|hold| {
+            let mut down = self.ledger.statuses.downtimes();
+            down.find(|it| it.id() != self.node.id() && hold.nodes.contains(it.id().as_ref()))
+        })
     }
 
     /// Objects if the node would take the last ready replicas of a workload.

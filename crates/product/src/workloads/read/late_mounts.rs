@@ -28,7 +28,7 @@ pub(crate) async fn read(
     host: HostId,
     points: &Paths,
 ) -> Result<Late, Failure> {
-    let mut containers = mounts::running(cx, host).await?;
+    let mut containers = mounts::running(&cx.run, host).await?;
     containers.retain(|container| container.pid != 0 && container.binds().next().is_some());
     if containers.is_empty() {
         return Ok(Late::new());

@@ -21,8 +21,7 @@ const READ_BINDS: &str = r#"ids=$(docker ps -q) || exit
 echo ids $ids
 [ -z "$ids" ] || docker inspect --type container --format "$1" $ids 2>&1 || :"#;
 
-const CONTAINER_FORMAT: &str =
-    r#"{"name":{{json .Name}},"pid":{{.State.Pid}},"mounts":{{json .Mounts}}}"#;
+const CONTAINER_FORMAT: &str = r#"{"name":{{json .Name}},"pid":{{.State.Pid}},"hostname_file":{{json .HostnamePath}},"mounts":{{json .Mounts}}}"#;
 
 /// The mounts in these directories belong to the kernel, or to one boot, pod or package revision.
 const TRANSIENT: &[&str] = &[
@@ -39,14 +38,28 @@ pub(crate) type Paths = BTreeSet<String>;
 
 /// A running container.
 #[derive(Deserialize)]
-pub(super) struct Running {
-    pub(super) name: String,
+pub(crate) struct Running {
+    pub(crate) name: String,
     /// 0 while it restarts.
     pub(super) pid: u32,
+    /// The engine writes this file just before it starts the container.
+    #[serde(default)]
+    pub(crate) hostname_file: String,
     mounts: Option<Vec<Value>>,
 }
 
 impl Running {
+    /// Returns the directory and the destination of each writable volume whose name the engine has chosen.
+    pub(crate) fn anonymous_volumes(&self) -> impl Iterator<Item = (&str, &str)> {
+        let is_generated =
+            |name: &str| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let mounts = self.mounts.iter().flatten();
+        mounts
+            .filter(move |mount| mount["Name"].as_str().is_some_and(is_generated))
+            .filter(|mount| mount["RW"] != false)
+            .filter_map(|mount| mount["Source"].as_str().zip(mount["Destination"].as_str()))
+    }
+
     /// Returns the source and the destination of each bind mount that may hold data.
     pub(super) fn binds(&self) -> impl Iterator<Item = (&str, &str)> {
         let mounts = self.mounts.iter().flatten();
@@ -61,16 +74,19 @@ impl Running {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PathKind {
     Absent,
-    /// A directory or a file that only this host can see, and that outlasts a reboot.
+    /// A directory or a file that only this host can see.
     Local,
-    Other,
+    /// A directory or a file on a network file system.
+    Remote,
+    /// A socket, a pipe or a device.
+    Special,
 }
 
 /// The file systems of a host, and some of its paths.
 #[derive(Default)]
 pub(crate) struct MountTable {
     /// The paths of the query, in its order, with symbolic links resolved.
-    pub(super) paths: Vec<String>,
+    pub(crate) paths: Vec<String>,
     /// The type of each of them, as the script prints it.
     types: Vec<String>,
     fstab: Paths,
@@ -124,8 +140,9 @@ impl MountTable {
             let around = self.mounted.iter().rfind(|point| is_within(path, point));
             let is_remote = around.is_some_and(|point| self.remote.contains(point));
             match kind.as_str() {
-                "data" if may_hold_data(path) && !is_remote => Some(PathKind::Local),
-                "data" | "special" => Some(PathKind::Other),
+                "data" if is_remote => Some(PathKind::Remote),
+                "data" => Some(PathKind::Local),
+                "special" => Some(PathKind::Special),
                 "absent" => Some(PathKind::Absent),
                 _ => None,
             }
@@ -153,7 +170,7 @@ pub(crate) async fn bound_paths(
     cx: &Context<ClusterDomain>,
     host: HostId,
 ) -> Result<Paths, Failure> {
-    Ok(sources(&running(cx, host).await?))
+    Ok(sources(&running(&cx.run, host).await?))
 }
 
 pub(super) fn sources(containers: &[Running]) -> Paths {
@@ -161,13 +178,9 @@ pub(super) fn sources(containers: &[Running]) -> Paths {
     binds.map(|(source, _)| source.to_owned()).collect()
 }
 
-pub(super) async fn running(
-    cx: &Context<ClusterDomain>,
-    host: HostId,
-) -> Result<Vec<Running>, Failure> {
+pub(crate) async fn running(run: &Run, host: HostId) -> Result<Vec<Running>, Failure> {
     let command = Command::script(READ_BINDS, Effect::Read).arg(CONTAINER_FORMAT);
-    let text =
-        containers::docker(&cx.run, host, "read the mounts of the containers", command).await?;
+    let text = containers::docker(run, host, "read the mounts of the containers", command).await?;
     parse_binds(&text).ok_or_else(|| Failure::new("the engine has not described every container"))
 }
 
@@ -203,7 +216,7 @@ pub(crate) fn may_hold_data(path: &str) -> bool {
 }
 
 /// `directory` has no trailing slash, so only `/` itself is within `/`.
-fn is_within(path: &str, directory: &str) -> bool {
+pub(crate) fn is_within(path: &str, directory: &str) -> bool {
     path.strip_prefix(directory)
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
@@ -250,12 +263,11 @@ mount tmpfs /k/pods/1/volumes/kubernetes.io~secret/a tmpfs rw 0 0";
     }
 
     #[test]
-    fn only_lasting_files_on_a_local_file_system_are_local() {
+    fn only_files_on_a_local_file_system_are_local() {
         for (path, kind, expected) in [
             ("/srv/usb/db", "data", Some(PathKind::Local)),
-            ("/srv/media/db", "data", Some(PathKind::Other)),
-            ("/run/app", "data", Some(PathKind::Other)),
-            ("/srv/app.sock", "special", Some(PathKind::Other)),
+            ("/srv/media/db", "data", Some(PathKind::Remote)),
+            ("/srv/app.sock", "special", Some(PathKind::Special)),
             ("/srv/db", "absent", Some(PathKind::Absent)),
             ("/srv/media/db", "unknown", None),
         ] {

@@ -14,6 +14,7 @@ use super::services::{self, Detail, Services, Specifications};
 use crate::kubernetes::Kubernetes;
 use crate::run::ClusterDomain;
 use crate::workloads::model::{Source, Workloads};
+use crate::workloads::service_spec::StorageNote;
 
 #[derive(Default)]
 pub(crate) struct Observer {
@@ -71,12 +72,12 @@ impl Observer {
         found.specify(&mut lock(&self.specifications))
     }
 
-    /// Sets [`ServiceSpec::home`](crate::workloads::service_spec::ServiceSpec::home) for later snapshots.
-    pub(crate) fn hold(&self, service: &str, home: Option<&str>) {
+    /// Adds what is known about the storage of a service to its specification in later snapshots.
+    pub(crate) fn note_storage(&self, service: &str, note: StorageNote) {
         if let Some(spec) = lock(&self.specifications).get_mut(service)
-            && spec.home.as_deref() != home
+            && spec.storage != note
         {
-            Arc::make_mut(spec).home = home.map(str::to_owned);
+            Arc::make_mut(spec).storage = note;
         }
     }
 

@@ -3,7 +3,7 @@
 # $1 `tasks` to add their tasks, and the nodes that get no new ones
 #    `rules` to add also the specifications, which can contain secrets
 #    `incomplete` to add all specifications, but of more than 200 services, only the tasks of those that may lack some,
-#      keep crashing, or have one replica with mounts
+#      keep crashing, or have mounts
 set -eu
 detail=$1
 services=$(docker service ls --format 'service {{.ID}} {{.Name}} {{.Mode}} {{.Replicas}} {{json .Image}}')
@@ -23,7 +23,7 @@ if [ "$detail" = incomplete ]; then
       'http://localhost/tasks?filters=%7B%22desired-state%22%3A%5B%22shutdown%22%5D%7D')
     crashing=$(printf '%s\n' "$ended" | grep -oE '"ServiceID":"[a-z0-9]+"|"State":"failed"' |
       awk -F '"' '$2 == "ServiceID" { id = substr($4, 1, 12) } $2 == "State" && ++failed[id] == 3 { print id }')
-    mounting=$(printf '%s\n' "$rules" | sed -n '/"Mounts":.*"Replicas":1}/s/^rules {"ID":"\([a-z0-9]*\)".*/\1/p' | cut -c 1-12)
+    mounting=$(printf '%s\n' "$rules" | sed -n '/"Mounts":/s/^rules {"ID":"\([a-z0-9]*\)".*/\1/p' | cut -c 1-12)
     # shellcheck disable=SC2086 # one word for each id
     ids=$(printf '%s\n' $ids $mounting | sed '/^$/d' | sort -u)
     for id in $crashing; do

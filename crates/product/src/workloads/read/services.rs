@@ -14,6 +14,7 @@ use crate::run::retry::retry;
 use crate::tool::origin::Origin;
 use crate::workloads::ids::NodeId;
 use crate::workloads::model::{Kind, Presence, Slot, Workload, Workloads};
+use crate::workloads::pin::BLOCKER_PATH;
 use crate::workloads::service_spec::{SHORT_ID, ServiceSpec};
 
 const SCRIPT: &str = include_str!("read_services.sh");
@@ -32,8 +33,8 @@ pub(crate) type Specifications = BTreeMap<String, Arc<ServiceSpec>>;
 pub(crate) enum Detail {
     Tasks,
     Specs,
-    /// Like `Specs`, but in a large swarm, with the tasks only of the services that may lack replicas or have
-    /// left their data.
+    /// Like `Specs`, but in a large swarm, with the tasks only of the services that may lack replicas, or
+    /// have mounts.
     Incomplete,
 }
 
@@ -53,6 +54,8 @@ pub(crate) struct Services {
     pub(crate) running_on: BTreeMap<String, Vec<String>>,
     /// The ids of the services with a task that runs, and has not just started.
     pub(crate) serving: BTreeSet<String>,
+    /// The ids of the services with a task that a blocker has kept from starting.
+    pub(crate) blocked: BTreeSet<String>,
     /// The id and the node of each task whose container may have run, by the id of its service.
     started: BTreeMap<String, Vec<(String, String)>>,
     /// The services by their ids, until all lines are parsed.
@@ -117,12 +120,8 @@ impl Services {
     pub(crate) fn specify(&mut self, known: &mut Specifications) -> bool {
         let new = std::mem::take(&mut self.specs).into_iter();
         for (id, mut spec) in new {
-            // The managers do not know what the run has found out about its storage.
             if let Some(earlier) = known.get(&id) {
-                spec.home.clone_from(&earlier.home);
-                if spec.shared_volumes.is_empty() {
-                    spec.shared_volumes.clone_from(&earlier.shared_volumes);
-                }
+                spec.storage.clone_from(&earlier.storage);
             }
             known.insert(id, Arc::new(spec));
         }
@@ -187,6 +186,14 @@ impl Services {
         let words: Vec<&str> = words.split(' ').collect();
         if let ["task", id, slot, node, desired, state, ref age @ ..] = *words {
             let service = slot.get(..SHORT_ID)?.to_owned();
+            let has_ended = matches!(desired, "Shutdown" | "Remove");
+            // These tasks have never run, so they say nothing about the service or their node.
+            if has_ended && json.contains(BLOCKER_PATH) {
+                self.blocked.insert(service);
+                return Some(());
+            } else if has_ended && node.is_empty() {
+                return Some(());
+            }
             if state == "Running" {
                 let nodes = self.running_on.entry(service.clone()).or_default();
                 nodes.push(node.to_owned());
@@ -196,8 +203,9 @@ impl Services {
             }
             if matches!(
                 state,
-                "Starting" | "Running" | "Complete" | "Failed" | "Shutdown"
-            ) {
+                "Starting" | "Running" | "Complete" | "Failed" | "Shutdown" | "Orphaned"
+            ) && !json.contains(BLOCKER_PATH)
+            {
                 let tasks = self.started.entry(service).or_default();
                 tasks.push((id.to_owned(), node.to_owned()));
             }

@@ -78,6 +78,8 @@ struct Running {
     containers: Vec<String>,
     /// Whether launchpad has to stop the tasks itself.
     stops_tasks: bool,
+    /// Whether the node must get no new tasks until the turn gives it back.
+    pauses: bool,
 }
 
 /// The stops of one turn.
@@ -105,12 +107,13 @@ impl Stops {
     }
 
     /// Stores what runs before a step that may stop the engine. If the step is certain to do so, stops
-    /// the tasks that the engine would kill.
+    /// the tasks that the engine would kill. With `has_pins`, their successors then wait for the node.
     pub(crate) async fn take_down(
         &self,
         cx: &Context<ClusterDomain>,
         step: &AnyStep,
         hosts: &Hosts,
+        has_pins: bool,
     ) -> Result<(), Failure> {
         let host = &self.subject.host;
         if !hosts[*host].facts.engine_runs() {
@@ -132,6 +135,7 @@ impl Stops {
             tasks,
             containers: unprotected,
             stops_tasks,
+            pauses: stops_tasks || has_pins && step.has(Effect::StopsEngine),
         };
         self.stop(cx, hosts, running).await
     }
@@ -150,8 +154,10 @@ impl Stops {
         let known: BTreeSet<String> = listed.iter().map(|it| it.id.clone()).collect();
         listed.extend(earlier.into_iter().filter(|it| !known.contains(&it.id)));
         let tasks = tasks::running(cx, Some(host), listed, Instant::now()).await?;
+        let stops_tasks = tasks.iter().any(Task::needs_time);
         let running = Running {
-            stops_tasks: tasks.iter().any(Task::needs_time),
+            stops_tasks,
+            pauses: stops_tasks,
             tasks,
             containers: unprotected,
         };
@@ -170,6 +176,7 @@ impl Stops {
             tasks,
             containers: unprotected,
             stops_tasks,
+            pauses,
         } = running;
         let mut record: Stopped = records::load(hosts, node.as_ref())?;
         if record.is_empty() || record.engine == identity(facts) {
@@ -188,7 +195,7 @@ impl Stops {
         })?;
 
         // Otherwise, the swarm would replace the tasks on the same node.
-        let pauses = stops_tasks && self.subject.interruption != Interruption::Drain;
+        let pauses = pauses && self.subject.interruption != Interruption::Drain;
         with_open(cx, |open| {
             let was_paused = open.get(host).is_some_and(|turn| turn.is_paused);
             let turn = OpenTurn {
@@ -204,6 +211,13 @@ impl Stops {
             tasks::stop(cx, *host, &tasks).await?;
         }
         Ok(())
+    }
+
+    pub(crate) fn has_paused(&self, cx: &Context<ClusterDomain>) -> bool {
+        let host = self.subject.host;
+        with_open(cx, |open| {
+            open.get(&host).is_some_and(|turn| turn.is_paused)
+        })
     }
 
     /// Lets the node take tasks again, and starts what the turn has stopped.

@@ -3,14 +3,13 @@
 use phase::{Context, Failure, HostId};
 use serde::{Deserialize, Serialize};
 
+use super::storage::{Class, Piece, Storage};
 use super::survey;
-use super::tie::Storage;
 use crate::archive::stored_backup::{Part, SWARM_STORAGE};
 use crate::backup::store::VerifiedBackup;
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::workloads::edit::{self, Refusal};
-use crate::workloads::model::Workload;
-use crate::workloads::read::mounts::may_hold_data;
+use crate::workloads::model::{Kind, Workload};
 
 /// A service with local storage. Its format is stored data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +34,7 @@ pub(crate) async fn list(
     let found = survey::take(cx, hosts, manager, hosts.cluster.nodes.clone()).await?;
     let describe = |service: &Workload| {
         let storage = storage(&cx.run, service)?;
-        let homes = survey::homes(service);
+        let homes = survey::nodes_of(service);
         let node = homes.first().copied().unwrap_or_default();
         let listed = hosts.cluster.nodes.get(node);
         Some(SavedService {
@@ -71,25 +70,32 @@ pub(crate) fn of(backup: &VerifiedBackup) -> Result<Vec<SavedService>, Failure> 
     })
 }
 
+/// Returns the names of the storage that a restore must find before it starts a service.
 fn storage(run: &Run, service: &Workload) -> Option<Vec<String>> {
-    let spec = service.spec.as_ref()?;
-    // Such a volume is only a mount point, which the engine creates from the specification.
-    let volume = |name: &str| spec.directory_of(name).unwrap_or(name).to_owned();
-    let is_waiting = survey::is_relevant(service)
-        && !service.is_ignored(run)
-        && survey::homes(service).is_empty();
-    let storage: Vec<String> = if is_waiting {
-        // Its node is down, so all that it writes to counts.
-        let paths = spec.writable_bind_sources().filter(|it| may_hold_data(it));
-        let volumes = spec.writable_volumes().into_iter().map(volume);
-        volumes.chain(paths.map(str::to_owned)).collect()
-    } else {
-        let name = |storage| match storage {
-            Storage::Volume(name) => volume(&name),
-            Storage::Path(path) => path,
-        };
-        let tie = survey::tie(run, service)?;
-        tie.storage.into_iter().map(name).collect()
+    let tie = survey::tie(run, service)?;
+    let is_spread = tie.hold.is_spread();
+    // A restore finds one host for each service, so it cannot check a copy for each node.
+    let is_copied = |piece: &Piece| is_spread && piece.slot_template.is_none();
+    let has_node = tie.hold.nodes.iter().any(|node| !node.is_empty());
+    if service.kind != Kind::Replicated || service.desired == 0 && !has_node {
+        return None;
+    }
+    let pieces = tie.pieces.iter().filter(|piece| {
+        matches!(piece.class, Class::Data | Class::Input)
+            && matches!(piece.storage, Storage::Volume(_) | Storage::Path(_))
+            && !is_copied(piece)
+    });
+    // A volume that binds a directory is only a mount point, which the engine creates.
+    let name = |piece: &Piece| {
+        let template = piece.slot_template.as_ref().filter(|_| is_spread);
+        let name = piece.directory.as_ref().or(template);
+        name.map_or(piece.storage.name(), String::as_str).to_owned()
     };
-    (!storage.is_empty()).then_some(storage)
+    let mut names: Vec<String> = Vec::new();
+    for name in pieces.map(name) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    (!names.is_empty()).then_some(names)
 }

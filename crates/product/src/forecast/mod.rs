@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use self::cause::{Cause, Class};
 use crate::check_id::CheckId;
+use crate::data::{survey, upkeep};
 use crate::kubernetes::Kubernetes;
 use crate::kubernetes::connect::responding_manager;
 use crate::run::{ClusterDomain, Hosts, Run, lock};
@@ -122,6 +123,10 @@ pub(crate) async fn announce(
                 &nodes,
             );
             forecast.note_ignored(&cx.run, &found.workloads);
+            let (report, _) = survey::report(&cx.run).unwrap_or_default();
+            for error in upkeep::errors(&report) {
+                cx.warn_of(error.id, None, &error.message, error.hint.as_deref());
+            }
         }
         Err(failure) => warn_unknown(cx, None, "services", &failure),
     }
@@ -313,12 +318,12 @@ impl Forecast {
     /// Replaces what the plan says about the availability of ignored workloads with one notice. Warnings
     /// about their data, and about drains that they block, stay.
     fn note_ignored(&mut self, run: &Run, workloads: &Workloads) {
-        use Cause::{BlockingJob, Budget, EmptyDir, LocalVolume, LocalVolumes, RemovedVolume};
+        use Cause::{BlockingJob, Budget, EmptyDir, KeptWithData, LocalVolume, RemovedVolume};
         for workload in workloads.values().filter(|one| one.is_ignored(run)) {
             self.causes.retain(|cause, names| {
                 if !matches!(
                     cause,
-                    LocalVolume | LocalVolumes | RemovedVolume | EmptyDir | Budget | BlockingJob
+                    LocalVolume | KeptWithData | RemovedVolume | EmptyDir | Budget | BlockingJob
                 ) {
                     names.remove(&workload.name);
                 }

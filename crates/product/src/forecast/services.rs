@@ -7,10 +7,10 @@ use phase::{LossKind, PlanReport, PlannedStep};
 
 use super::cause::Cause;
 use super::{Forecast, Interruptions};
+use crate::data::survey;
+use crate::data::tie::{self, Protection, Tie};
 use crate::facts::{Availability, Facts, Node, NodePlatform, NodeRole, NodeState};
 use crate::run::Hosts;
-use crate::workloads::data::survey;
-use crate::workloads::data::tie::{Protection, Tie};
 use crate::workloads::decide::disruption::{Interruption, Outage};
 use crate::workloads::decide::ledger::Ledger;
 use crate::workloads::ids::{NodeId, WorkloadKey};
@@ -83,11 +83,11 @@ pub(super) fn add(
             continue;
         };
         let prospect = Prospect::of(id, service, spec, &swarm, survey::tie(&hosts.run, service));
+        prospect.add_storage(forecast, ledger);
         if service.kind == Kind::Job {
             prospect.add_job(forecast);
             continue;
         }
-        prospect.add_storage(forecast, ledger);
         forecast.note_placement(
             &hosts.run,
             service,
@@ -247,25 +247,33 @@ impl<'a> Prospect<'a> {
         let Some(tie) = &self.tie else {
             return;
         };
-        for home in survey::homes(service) {
-            let node = NodeId::new(home);
-            let place = format!("{} on {}", tie.describe(), ledger.name(&node));
-            let home = home.to_owned();
-            let planned = swarm.planned.get(&home);
-            let is_displaced = swarm.changes_role(&home) && !self.eligible.contains(&home);
-            if planned.is_none() || is_displaced {
-                let what = format!("the data of the service `{}` ({place})", service.name);
-                forecast.abandoned_data.push((home, what));
-                if !self.eligible.is_empty() {
-                    forecast.add(Cause::RemovedVolume, &service.name, Some(tie.describe()));
+        let mut pinned = Vec::new();
+        for node in tie.hold.nodes.iter().filter(|node| !node.is_empty()) {
+            let name = ledger.name(&NodeId::new(node)).to_owned();
+            let is_displaced = swarm.changes_role(node) && !self.eligible.contains(node);
+            let stops = [&swarm.drained, &swarm.restarted, &swarm.commanded];
+            if !swarm.planned.contains_key(node) || is_displaced {
+                let data = tie::describe(tie.data().filter(|piece| piece.node == *node));
+                // The data of a node that is down is out of reach already, and its homes are kept.
+                let is_up = swarm.present.get(node).is_some_and(|it| !it.is_down());
+                if !data.is_empty() && is_up {
+                    let what = format!(
+                        "the data of the service `{}` ({data} on {name})",
+                        service.name
+                    );
+                    forecast.abandoned_data.push((node.clone(), what));
+                    forecast.add(Cause::RemovedVolume, &service.name, Some(data));
                 }
-            } else if spec.home.as_ref() == Some(&home)
-                && [&swarm.drained, &swarm.restarted, &swarm.commanded]
-                    .iter()
-                    .any(|nodes| nodes.contains(&home))
+            } else if spec.storage.hold.is_some()
+                && tie.protection == Protection::Pin
+                && stops.iter().any(|nodes| nodes.contains(node))
             {
-                forecast.add(Cause::KeptWithData, &service.name, Some(place));
+                pinned.push(format!("{} on {name}", tie.describe(node)));
             }
+        }
+        if !pinned.is_empty() {
+            let places = list(pinned.iter(), "; ");
+            forecast.add(Cause::KeptWithData, &service.name, Some(places));
         }
     }
 
@@ -366,7 +374,12 @@ impl<'a> Prospect<'a> {
         let (name, policy) = (&service.name, spec.restart_policy());
         let is_replicated = service.kind == Kind::Replicated;
         if let Some(room) = self.insufficient_room() {
-            forecast.limit(self.id, name, Cause::NoNode, room);
+            let cause = if service.has_data() {
+                Cause::NoNodeWithData
+            } else {
+                Cause::NoNode
+            };
+            forecast.limit(self.id, name, cause, room);
         }
         // The task of a global service ends with its node.
         if !is_replicated && self.stopped.is_disjoint(&self.eligible) {
@@ -389,22 +402,22 @@ impl<'a> Prospect<'a> {
         for (_, cause) in risks.into_iter().filter(|(applies, _)| *applies) {
             forecast.add(cause, name, None);
         }
-        let volumes = spec.local_volumes();
-        let is_kept = self
-            .tie
-            .as_ref()
-            .is_some_and(|tie| !matches!(tie.protection, Protection::Impossible(_)));
-        let may_leave = !is_kept && volumes.iter().any(|volume| self.can_leave(volume));
-        if is_replicated && may_leave {
-            let cause = if self.loses_node() {
-                Cause::RemovedVolume
-            } else if service.ready.len() > 1 {
-                // One host name would move the other replicas away from their data.
-                Cause::LocalVolumes
-            } else {
-                Cause::LocalVolume
-            };
-            forecast.add(cause, name, Some(volumes.join(", ")));
+        // Its hosts are in the plan only if the operator has skipped the check.
+        if let Some(tie) = &self.tie
+            && matches!(tie.protection, Protection::Impossible(_))
+            && !self.loses_node()
+        {
+            forecast.add(
+                Cause::LocalVolume,
+                name,
+                Some(tie::describe(tie.pieces.iter())),
+            );
+        }
+        let ports: Vec<u64> = spec.host_ports().collect();
+        let is_free = |node: &&String| !service.ready.contains_key(*node);
+        if is_replicated && !ports.is_empty() && self.eligible.iter().any(is_free) {
+            let ports = list(ports.iter(), ", ");
+            forecast.add(Cause::HostPort, name, Some(format!("port {ports}")));
         }
         let mut nodes = self
             .stopped
@@ -456,18 +469,5 @@ impl<'a> Prospect<'a> {
             .saturating_mul(self.spec.per_node())
             .saturating_add(kept);
         (room < self.service.total()).then_some(room)
-    }
-
-    /// Returns whether a stopped task can start on a node that does not have its `volume`.
-    fn can_leave(&self, volume: &str) -> bool {
-        // Tasks that fill their nodes can only exchange them, which matters if each has its own volume.
-        let is_full = |node: &String| {
-            let tasks = self.service.ready.get(node).map_or(0, Vec::len);
-            tasks >= self.spec.per_node() && !volume.contains(".Task.")
-        };
-        let is_other = |node: &String| self.stopped.iter().any(|own| *own != node);
-        self.eligible
-            .iter()
-            .any(|node| is_other(node) && !is_full(node))
     }
 }

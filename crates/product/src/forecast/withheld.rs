@@ -8,10 +8,10 @@ use phase::{Context, Effect, Failure, HostId, PlanReport};
 
 use super::{interruptions, services};
 use crate::check_id::CheckId;
+use crate::data::survey;
+use crate::data::tie::Protection;
 use crate::run::{ClusterDomain, Hosts, Run};
 use crate::swarm::unlisted_nodes::host_of;
-use crate::workloads::data::survey;
-use crate::workloads::data::tie::Protection;
 use crate::workloads::decide::disruption::Interruption;
 use crate::workloads::read::observer::lock;
 use crate::workloads::read::services::Services;
@@ -60,15 +60,15 @@ pub(crate) async fn find(
             let Some(tie) = survey::tie(&cx.run, service) else {
                 continue;
             };
-            let Protection::Impossible(obstacle) = tie.protection else {
+            let Protection::Impossible(obstacle) = &tie.protection else {
                 continue;
             };
-            let homes = survey::homes(service);
+            let homes = survey::nodes_of(service);
             for (node, _) in nodes
                 .iter()
                 .filter(|(node, _)| homes.contains(node.id.as_str()))
             {
-                let refusal = tie.refusal(obstacle, &service.name, &node.hostname);
+                let refusal = tie.refusal(obstacle, &service.name, (&node.id, &node.hostname));
                 refusals.extend(host_of(hosts, &node.id).map(|host| (host, refusal)));
             }
         }

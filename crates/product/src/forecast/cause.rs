@@ -69,6 +69,9 @@ causes! {
     NoNode "no-node" Warning(CheckId::WillNotReturn),
         "replicas for which no node is left will not return"
         MAKE_ROOM;
+    NoNodeWithData "no-node" Warning(CheckId::WillNotReturn),
+        "replicas with data for which no node is left will not return"
+        "keep their node in service, or move their data to another one first";
     StrandedVolume "stranded-volume" Warning(CheckId::WillNotReturn),
         "pods will not return if no schedulable node can reach their persistent volume"
         "if their node is cordoned, run `kubectl uncordon NODE` first; if it is removed, move their data first";
@@ -85,14 +88,11 @@ causes! {
         "services with a paused update replace their working tasks with the specification that has failed"
         "complete the update, or run `docker service rollback NAME` first";
     LocalVolume "local-volume" Warning(CheckId::LocalVolume),
-        "tasks can move to another node, and start there without the data of their local volumes"
-        "keep each on its node with `docker service update --constraint-add node.hostname==NODE NAME`";
-    LocalVolumes "local-volume" Warning(CheckId::LocalVolume),
-        "replicas can move to another node, and start there without the data of their local volumes"
-        "give the nodes that have the data a label, and keep the replicas there with `docker service update --constraint-add node.labels.LABEL==VALUE --replicas-max-per-node N NAME`, where N is their present number on each node";
+        "services that cannot be pinned can start without their data"
+        "run without `--skip-check local-volume`, which then names the fix for each";
     RemovedVolume "local-volume" Warning(CheckId::LocalVolume),
-        "tasks have to leave their node, and start on another without the data of their local volumes"
-        "stop each service, and copy its volumes to a node that stays; then pin the service to that node, and start it";
+        "services lose the node that has their data"
+        "copy the data to a host that stays, and give each service that home with `launchpad move NAME --to HOST --no-copy`. If the data may be lost, add the service to `spec.data.disposable`";
     EmptyDir "empty-dir" Warning(CheckId::EmptyDir),
         "evicted pods lose the data of their `emptyDir` volumes"
         "copy the data that you need, or use a persistent volume";
@@ -115,8 +115,11 @@ causes! {
         "plain containers with `--rm` end for good when their engine stops"
         "let them complete first";
     KeptWithData "local-storage" Pin,
-        "services are kept on the node that has their data, by a temporary constraint that replaces their rollback target"
-        "give each a constraint of your own, with `docker service update --constraint-add node.hostname==NODE NAME`";
+        "services are kept on the node that has their data, by a temporary constraint that replaces their rollback target, and restarts them if their registry token has changed"
+        "give each a constraint of your own, as `status` suggests";
+    HostPort "host-port" Outage,
+        "host-mode ports move to the address of another node with their tasks, and stay there"
+        "keep each service on its node with `docker service update --constraint-add node.hostname==NODE NAME`";
     OneReplica "one-replica" Outage,
         "workloads with one replica are down while that replica moves"
         "add a replica";

@@ -8,19 +8,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use phase::{Context, Failure, HostId};
 
-use super::pins::Pinned;
+use super::homes::{Entry, Homes};
+use super::inventory::Inventory;
+use super::pins::record::{self, Pinned};
 use super::saved::SavedService;
-use super::survey;
-use super::tie::{Protection, Storage, Tie};
+use super::tie::Protection;
+use super::{survey, whereabouts};
 use crate::check_id::CheckId;
 use crate::facts::Facts;
 use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::records;
 use crate::workloads::edit::{self, Outcome, StoredService};
-use crate::workloads::ids::NodeId;
-use crate::workloads::read::mounts::{MountTable, PathKind, Paths};
+use crate::workloads::model::Workload;
+use crate::workloads::pin::{Hold, LABEL_PIN, LABEL_UNDO};
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
-use crate::workloads::service_spec::{LABEL_PIN, pin_constraint};
 use crate::workloads::text::list;
 
 /// Stands for the node of a service whose host has not joined yet. No node has this id.
@@ -49,11 +50,11 @@ pub(crate) async fn keep_at_home(
     let lost = |node: &str| nodes.get(node).filter(|it| it.is_expelled());
     let mut pins = BTreeMap::new();
     let mut strays = BTreeSet::new();
-    for service in found.workloads.values() {
+    for service in found.workloads.values().filter(|it| survey::is_movable(it)) {
         let Some(tie) = survey::tie(&cx.run, service) else {
             continue;
         };
-        let homes = survey::homes(service);
+        let homes = survey::nodes_of(service);
         let mut former: Vec<&str> = homes.iter().copied().collect();
         if moment != Moment::JustForced && service.desired == 1 {
             // A lost node never reports the end of its task.
@@ -61,9 +62,6 @@ pub(crate) async fn keep_at_home(
             former.extend(running.map(String::as_str));
         }
         let lost_home = former.into_iter().find(|node| lost(node).is_some());
-        if lost_home.is_some() && is_shared(cx, leader, &tie).await {
-            continue;
-        }
         let home = homes.first().copied().filter(|_| homes.len() == 1);
         match (home, lost_home) {
             (Some(home), Some(node)) if home == node => pins.insert(&service.id, (service, home)),
@@ -72,6 +70,8 @@ pub(crate) async fn keep_at_home(
             {
                 pins.insert(&service.id, (service, home))
             }
+            // The replicas of a lost node find no other one.
+            (None, Some(_)) if tie.protection == Protection::Unneeded => None,
             (_, Some(node)) => {
                 strays.insert((&service.name, node));
                 None
@@ -91,22 +91,8 @@ pub(crate) async fn keep_at_home(
     Ok((!strays.is_empty()).then(|| list(strays.into_iter().map(describe), ", ")))
 }
 
-/// Returns whether all storage of a service is on network file systems, as the surviving manager sees
-/// it. A lost host cannot say so.
-async fn is_shared(cx: &Context<ClusterDomain>, leader: HostId, tie: &Tie) -> bool {
-    let path = |storage: &Storage| match storage {
-        Storage::Path(path) if path.starts_with('/') => Some(path.clone()),
-        Storage::Path(_) | Storage::Volume(_) => None,
-    };
-    let Some(paths) = tie.storage.iter().map(path).collect::<Option<Paths>>() else {
-        return false;
-    };
-    let table = MountTable::read(&cx.run, leader, &paths).await;
-    table.is_ok_and(|table| table.kinds().all(|kind| kind == Some(PathKind::Other)))
-}
-
-/// Moves the pins of a former manager to the node with which its host has joined again. Returns
-/// whether there were any.
+/// Moves the homes and pins of a former manager to the node with which its host has joined again.
+/// Returns whether there were any pins.
 pub(crate) async fn follow(
     cx: &Context<ClusterDomain>,
     hosts: &Hosts,
@@ -116,6 +102,16 @@ pub(crate) async fn follow(
     let Some((leader, new)) = hosts.cluster.leader.zip(hosts[host].facts.node_id()) else {
         return Ok(false);
     };
+    // `status` reports labels that cannot be read.
+    if let Ok(mut homes) = Homes::of(hosts) {
+        let mut own = homes.entries().clone();
+        own.retain(|_, entry| entry.node == old);
+        for (service, entry) in own {
+            let node = new.to_owned();
+            homes.set(&service, Entry { node, ..entry });
+        }
+        homes.save(cx, leader, hosts).await?;
+    }
     let found = read(cx, leader).await?;
     let mut has_pins = false;
     for service in found.workloads.values() {
@@ -142,7 +138,7 @@ pub(crate) async fn hold_back(
     Ok(())
 }
 
-/// Lets the services of a restored swarm start: each on a node, or anywhere.
+/// Lets the services of a restored swarm start: each on a node, which becomes its home, or anywhere.
 pub(crate) async fn start(
     cx: &Context<ClusterDomain>,
     hosts: &Hosts,
@@ -150,6 +146,20 @@ pub(crate) async fn start(
     places: &[(&SavedService, Option<&str>)],
 ) -> Result<(), Failure> {
     let found = read(cx, leader).await?;
+    let inventory = Inventory::new(hosts);
+    let mut homes = Homes::of(hosts)?;
+    for (saved, node) in places {
+        let mut all = found.workloads.values();
+        let service = all.find(|it| it.id == saved.id && whereabouts::can_have_home(it));
+        let entry = service.zip(*node).map(|(service, node)| {
+            whereabouts::entry(&inventory, service, &(node.to_owned(), "1".to_owned()))
+        });
+        match entry.filter(|entry| !entry.storage.is_empty()) {
+            Some(entry) => homes.set(&saved.name, entry),
+            None => homes.remove(&saved.name),
+        }
+    }
+    homes.save(cx, leader, hosts).await?;
     for (service, node) in places {
         let names = (&service.id, service.name.as_str());
         if let Some(node) = node {
@@ -169,32 +179,54 @@ pub(crate) async fn warn_of_waiting(
 ) -> Result<(), Failure> {
     for service in read(cx, leader).await?.workloads.values() {
         let pin = service.spec.as_ref().and_then(|spec| spec.pin());
-        let Some(node) = pin.filter(|it| !hosts.cluster.nodes.contains_key(*it)) else {
+        if pin.is_none_or(|node| hosts.cluster.nodes.contains_key(node)) {
             continue;
-        };
+        }
         let name = &service.name;
         let message =
             format!("the service `{name}` stays down, because its data is on a lost host");
         let hint = format!(
-            "put its data on a host, and run `{} --constraint-add node.hostname==HOST` on a \
-             manager. Without the last flag, it starts on any node",
-            release_command(name, node)
+            "put its data on a host, and run `{}`",
+            release_command(hosts, service)
         );
         cx.warn_of(CheckId::LocalVolume.as_str(), None, message, Some(&hint));
     }
     Ok(())
 }
 
-/// Returns the command that removes the pin of a service.
-pub(crate) fn release_command(service: &str, node: &str) -> String {
-    let constraint = pin_constraint(node);
-    let edits = ["--constraint-rm", &constraint, "--label-rm", LABEL_PIN];
-    let words = ["docker", "service", "update"].into_iter().chain(edits);
-    rig::shell::show(words.chain([service]))
+/// Returns the command that lets a pinned service start on another node.
+pub(crate) fn release_command(hosts: &Hosts, service: &Workload) -> String {
+    if whereabouts::can_have_home(service) {
+        return whereabouts::move_command(hosts, &service.name, None);
+    }
+    let mut words = ["docker", "service", "update"].map(str::to_owned).to_vec();
+    if let Some(spec) = &service.spec {
+        let undo = spec.undo().unwrap_or_default();
+        words.extend(
+            spec.pin_constraint()
+                .map(|it| format!("--constraint-rm={it}")),
+        );
+        words.extend(
+            undo.max_replicas
+                .map(|it| format!("--replicas-max-per-node={it}")),
+        );
+        for (key, flag) in [
+            ("Order", "order"),
+            ("FailureAction", "failure-action"),
+            ("Parallelism", "parallelism"),
+        ] {
+            let own = undo.update.get(key).filter(|own| !own.is_null());
+            let own = own.map(|own| own.as_str().map_or_else(|| own.to_string(), str::to_owned));
+            words.extend(own.map(|own| format!("--update-{flag}={own}")));
+        }
+    }
+    words.extend([LABEL_PIN, LABEL_UNDO].map(|label| format!("--label-rm={label}")));
+    words.push(service.name.clone());
+    rig::shell::show(words.iter().map(String::as_str))
 }
 
 /// Pins a service to a node of the swarm, until a replica is ready there.
-async fn place(
+pub(super) async fn place(
     cx: &Context<ClusterDomain>,
     hosts: &Hosts,
     found: &Services,
@@ -203,12 +235,10 @@ async fn place(
 ) -> Result<(), Failure> {
     let leader = hosts.cluster.leader;
     let leader = leader.ok_or_else(|| Failure::new("the swarm has no leader"))?;
-    let id = NodeId::new(node);
-    let mut record: Pinned = records::load(hosts, id.as_ref())?;
-    let elsewhere = found.tasks_elsewhere(names.0, node);
-    let elsewhere = elsewhere.map(|(task, _)| task.clone()).collect();
-    record.0.entry(names.0.clone()).or_insert(elsewhere);
-    records::save(cx, leader, hosts, id.as_ref(), &record).await?;
+    let mut record: Pinned = records::load(hosts, node)?;
+    record.add(found, names.0, &Hold::on(node));
+    record::forget(cx, hosts, leader, names.0).await?;
+    records::save(cx, leader, hosts, node, &record).await?;
     // If the pin is refused, the record still makes the run notice a task on another node.
     move_pin(cx, leader, names, Some(node)).await.map(drop)
 }
