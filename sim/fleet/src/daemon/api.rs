@@ -304,6 +304,10 @@ fn in_swarm(
                 .map(|task| show::swarm::task(world, host, task))
                 .collect()
         }
+        ["tasks", id] => {
+            let missing = || EngineError::new(404, format!("task {id} not found"));
+            show::swarm::task(world, host, swarm.tasks.get(*id).ok_or_else(missing)?)
+        }
         ["configs"] => {
             let configs = swarm.configs.values();
             configs

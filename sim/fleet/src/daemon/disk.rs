@@ -137,6 +137,13 @@ impl Disk<'_> {
         self.write(&format!("{directory}/config.v2.json"), b"{}\n")
     }
 
+    /// Writes the file at a container's `HostnamePath`, as the engine does at each start.
+    pub(crate) fn keep_host_name(&mut self, id: &str) {
+        let path = self.path(&format!("containers/{id}/hostname"));
+        // In the simulation, a full disk only prevents the creation of containers.
+        let _ = self.write(&path, format!("{}\n", names::short(id)).as_bytes());
+    }
+
     /// Writes the directory of a containerd task.
     pub(crate) fn keep_task(&mut self, directory: &str, pid: u32) -> Result<(), Errno> {
         self.files

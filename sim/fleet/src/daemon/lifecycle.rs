@@ -44,7 +44,7 @@ pub fn create(
     let mut labels = local.image.labels.clone();
     labels.extend(spec.labels);
     let health = spec.health.or(&local.image.health);
-    let spec = Spec {
+    let mut spec = Spec {
         labels,
         health,
         ..spec
@@ -60,8 +60,11 @@ pub fn create(
         Some(name) => check_name(world, host, name)?,
         None => free_name(world, host),
     };
-    for mount in &spec.mounts {
+    for mount in &mut spec.mounts {
         if mount.kind == MountKind::Volume {
+            if mount.source.is_empty() {
+                mount.source = names::hex(&mut world.rng, 32);
+            }
             let volume = Volume {
                 name: mount.source.clone(),
                 labels: BTreeMap::new(),
@@ -159,8 +162,9 @@ pub fn start(
         Status::Created | Status::Restarting | Status::Exited => {}
     }
     let image = container.image_id.clone();
-    let planned =
-        attach(world, host, container, now).and_then(|()| free_ports(world, host, &id, now));
+    let planned = attach(world, host, container, now)
+        .and_then(|()| volume::check_devices(world, host, container))
+        .and_then(|()| free_ports(world, host, &id, now));
     process::renew_names(world, host, &id, now);
     let planned = planned
         .and_then(|()| runtime::check(world, host, &id))
@@ -171,6 +175,7 @@ pub fn start(
             refusal.message.clone_into(&mut container.state.error);
         });
     })?;
+    disk(world, host, now).keep_host_name(&id);
     let spec = &find(world, host, &id)?.spec;
     let mounts = mount_info::of_new_container(&world.hosts[host.0].files, spec);
     change(world, host, &id, |container| {

@@ -6,6 +6,7 @@ use fake_mke::engine::EngineError;
 
 use super::disk::{cannot, disk};
 use crate::engine::Volume;
+use crate::engine::container::Container;
 use crate::files::Kind;
 use crate::ids::HostId;
 use crate::world::World;
@@ -49,6 +50,31 @@ pub fn create(
     })?;
     world.engine_mut(host).volumes.insert(name, volume);
     world.touch(host);
+    Ok(())
+}
+
+/// Fails if a volume of a container binds a directory that does not exist.
+pub(super) fn check_devices(
+    world: &World,
+    host: HostId,
+    container: &Container,
+) -> Result<(), EngineError> {
+    let volumes = &world.engine(host).volumes;
+    for mount in &container.spec.mounts {
+        if let Some(volume) = volumes.get(&mount.source)
+            && let Some(flags) = volume.options.get("o")
+            && flags.split(',').any(|flag| flag == "bind")
+            && let Some(device) = volume.options.get("device")
+            && !world.hosts[host.0].files.exists(device)
+        {
+            let path = mount_point(world, host, &volume.name);
+            let text = format!(
+                "error while mounting volume '{path}': failed to mount local volume: mount \
+                 {device}:{path}, flags: 0x1000: no such file or directory"
+            );
+            return Err(EngineError::new(500, text));
+        }
+    }
     Ok(())
 }
 

@@ -180,6 +180,16 @@ pub struct LocalImage {
     pub(crate) repositories: BTreeSet<String>,
 }
 
+impl LocalImage {
+    /// Returns its digest in a repository. The classic store only knows that of an image that was pulled from there.
+    pub fn digest_in(&self, repository: &str) -> Option<&str> {
+        let is_containerd_store = self.shown_id == self.image.digest;
+        let mut sources = self.repositories.iter();
+        let is_known = is_containerd_store || sources.any(|one| familiar(one) == repository);
+        is_known.then_some(&self.image.digest)
+    }
+}
+
 /// A parsed image reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reference {

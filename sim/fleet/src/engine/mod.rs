@@ -157,7 +157,7 @@ pub struct Volume {
     pub created: Duration,
     /// Whether it is an anonymous volume.
     pub is_anonymous: bool,
-    /// The options of its driver, which have no effect.
+    /// The options of its driver. Their only effect is that a bind of a missing `device` fails.
     pub options: BTreeMap<String, String>,
 }
 

@@ -20,7 +20,7 @@ use crate::engine::names;
 use crate::engine::network::Network;
 use crate::engine::registry::Login;
 use crate::engine::swarm::objects::Kind;
-use crate::engine::swarm::service::{Spec, UpdateConfig};
+use crate::engine::swarm::service::{FailureAction, Spec, UpdateConfig};
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -321,7 +321,7 @@ fn service_spec(world: &World, swarm: usize, spec: &ServiceSpec) -> Spec {
             delay: Duration::from_secs(15),
             monitor: Duration::from_secs(1),
             starts_first: false,
-            pauses: false,
+            on_failure: FailureAction::Continue,
         },
         ..Spec::default()
     }

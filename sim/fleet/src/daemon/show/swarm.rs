@@ -94,6 +94,9 @@ fn mount(mount: &Mount) -> Value {
     let mut shown = map! {
         "Type": mount.kind.name(), "Source": &mount.source, "Target": &mount.target,
     };
+    if let (Value::Map(members), true) = (&mut shown, mount.source.is_empty()) {
+        members.retain(|(name, _)| name != "Source");
+    }
     if let (Value::Map(members), true) = (&mut shown, mount.is_read_only) {
         members.push(("ReadOnly".to_owned(), Value::from(true)));
     }
@@ -148,7 +151,7 @@ pub(crate) fn stored_spec(spec: &service::Spec) -> Value {
             "Delay": nanoseconds(spec.restart_delay),
             "MaxAttempts": spec.max_attempts,
         },
-        "Placement": map! { "Constraints": spec.constraints.clone(), "MaxReplicas": spec.max_per_node },
+        "Placement": placement(spec),
         "ForceUpdate": spec.force,
         "Runtime": "container",
     };
@@ -167,13 +170,17 @@ pub(crate) fn stored_spec(spec: &service::Spec) -> Value {
         "UpdateConfig": map! {
             "Parallelism": spec.update.parallelism,
             "Delay": nanoseconds(spec.update.delay),
-            "FailureAction": if spec.update.pauses { "pause" } else { "continue" },
+            "FailureAction": spec.update.on_failure.name(),
             "Monitor": nanoseconds(spec.update.monitor),
             "MaxFailureRatio": 0,
             "Order": if spec.update.starts_first { "start-first" } else { "stop-first" },
         },
         "EndpointSpec": endpoint(spec),
     }
+}
+
+fn placement(spec: &service::Spec) -> Value {
+    map! { "Constraints": spec.constraints.clone(), "MaxReplicas": spec.max_per_node }
 }
 
 fn endpoint(spec: &service::Spec) -> Value {
@@ -209,11 +216,7 @@ fn service_with(world: &World, host: HostId, service: &Service, spec: Value) -> 
         if let Some(completed) = update.completed {
             members.push(("CompletedAt".to_owned(), Value::from(wall(completed))));
         }
-        let message = match update.completed {
-            Some(_) => "update completed",
-            None => "update in progress",
-        };
-        members.push(("Message".to_owned(), Value::from(message)));
+        members.push(("Message".to_owned(), Value::from(update.message())));
         Value::Map(members)
     });
     map! {
@@ -222,7 +225,7 @@ fn service_with(world: &World, host: HostId, service: &Service, spec: Value) -> 
         "CreatedAt": wall(service.created),
         "UpdatedAt": wall(service.updated),
         "Spec": spec,
-        "PreviousSpec": service.previous.as_deref().map(stored_spec),
+        "PreviousSpec": service.previous.as_ref().map(|(spec, _)| stored_spec(spec)),
         "Endpoint": map! { "Spec": map! {} },
         "UpdateStatus": update,
     }
@@ -240,14 +243,15 @@ pub fn task(world: &World, host: HostId, task: &Task) -> Value {
     });
     map! {
         "ID": &task.id,
-        "Version": map! { "Index": task.generation },
+        "Version": map! { "Index": task.spec_version },
         "CreatedAt": wall(task.created),
         "UpdatedAt": wall(task.since),
         "Labels": map! {},
         "Spec": map! {
             "ContainerSpec": map! { "Image": &task.image },
             "Resources": map! {},
-            "ForceUpdate": 0,
+            "Placement": placement(&task.spec),
+            "ForceUpdate": task.spec.force,
         },
         "ServiceID": &task.service,
         "Slot": task.slot,

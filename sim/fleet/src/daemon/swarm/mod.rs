@@ -7,6 +7,7 @@
 //! | [`node`], [`objects`], [`service`] | changing nodes, configs and secrets, services |
 //! | `tasks` | starting and stopping tasks |
 //! | `schedule` | replacing tasks, and choosing their nodes |
+//! | `updater` | rolling updates and rollbacks |
 //! | `reconcile` | reconciling tasks with services |
 //! | [`membership`] | joining and leaving |
 //! | [`recovery`] | forcing a new cluster |
@@ -23,6 +24,7 @@ pub mod recovery;
 mod schedule;
 pub mod service;
 pub(crate) mod tasks;
+mod updater;
 
 use std::time::Duration;
 

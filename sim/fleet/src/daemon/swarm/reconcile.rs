@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 
-use super::{at, schedule, service, tasks};
+use super::{at, schedule, service, tasks, updater};
 use crate::daemon::lifecycle;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::Availability;
-use crate::engine::swarm::service::{Service, Task, TaskState, Update};
+use crate::engine::swarm::service::{Task, TaskState, Update};
 use crate::ids::HostId;
 use crate::world::World;
 
@@ -24,8 +24,9 @@ pub(crate) fn run(world: &mut World, swarm: usize, now: Duration) {
     receive_reports(world, swarm, now);
     stop_unwanted(world, swarm, now);
     let services = world.swarm(swarm).services.values();
-    for service in Vec::from_iter(services.filter(|one| one.update.is_some()).cloned()) {
-        roll(world, swarm, &service, now);
+    let updating = services.filter(|one| one.update.as_ref().is_some_and(Update::is_active));
+    for id in updating.map(|one| one.id.clone()).collect::<Vec<_>>() {
+        updater::advance(world, swarm, &id, now);
     }
     schedule::fill(world, swarm, now);
     for (host, container) in forget_old(world, swarm) {
@@ -138,102 +139,19 @@ fn end(state: &Swarm, task: &Task, now: Duration) -> Option<End> {
         (Some(service), Some(node)) => match node.availability {
             Availability::Pause => None,
             _ if service.fits(node) => None,
+            // Only a change of the node enforces constraints. New ones are left to the update.
+            Availability::Active
+                if task.slot.is_some()
+                    && service.update.as_ref().is_some_and(|update| {
+                        update.dirty.contains(&task.id) && node.updated < update.started
+                    }) =>
+            {
+                None
+            }
             Availability::Active => Some(End::Soon),
             Availability::Drain => Some(End::AtOnce),
         },
         _ => Some(End::AtOnce),
-    }
-}
-
-/// Replaces tasks of an older specification, a few at a time.
-fn roll(world: &mut World, swarm: usize, service: &Service, now: Duration) {
-    let Some(update) = service
-        .update
-        .clone()
-        .filter(|update| update.completed.is_none() && !update.is_paused)
-    else {
-        return;
-    };
-    let state = world.swarm(swarm);
-    let rolling = service.spec.update;
-    let of_service = |task: &&Task| task.service == service.id && task.should_run;
-    let is_there = |task: &&Task| {
-        let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-        task.state == TaskState::Pending || node.is_some_and(|node| node.is_ready(now))
-    };
-    let tasks: Vec<&Task> = state
-        .tasks
-        .values()
-        .filter(of_service)
-        .filter(is_there)
-        .collect();
-    let old: Vec<String> = tasks
-        .iter()
-        .filter(|task| task.generation < service.generation && !task.state.is_over())
-        .map(|task| task.id.clone())
-        .collect();
-    let settled =
-        |task: &&&Task| task.state == TaskState::Running && now >= task.since + rolling.monitor;
-    let new: Vec<&&Task> = tasks
-        .iter()
-        .filter(|task| task.generation == service.generation)
-        // The update has only kept these tasks, so their end does not count against it.
-        .filter(|task| !task.state.is_over() || task.since > update.started)
-        .collect();
-    let has_failed = |task: &&&Task| matches!(task.state, TaskState::Failed | TaskState::Rejected);
-    if rolling.pauses && new.iter().any(has_failed) {
-        return set_update(
-            world,
-            swarm,
-            service,
-            Update {
-                is_paused: true,
-                ..update
-            },
-        );
-    }
-    let unsettled = new.iter().filter(|task| !settled(task)).count();
-    if old.is_empty() {
-        let has_all = tasks.len() >= state.replicas(service, now).1;
-        if unsettled == 0 && has_all {
-            set_update(
-                world,
-                swarm,
-                service,
-                Update {
-                    completed: Some(now),
-                    ..update
-                },
-            );
-        } else {
-            at(
-                world,
-                swarm,
-                now + rolling.monitor.min(Duration::from_secs(1)),
-            );
-        }
-        return;
-    }
-    let parallel = match rolling.parallelism {
-        0 => usize::MAX,
-        parallel => parallel,
-    };
-    let free = parallel.saturating_sub(unsettled);
-    if free == 0 || now < update.next {
-        at(world, swarm, now + Duration::from_secs(1));
-        return;
-    }
-    for task in old.iter().take(free) {
-        tasks::stop(world, swarm, task, now);
-    }
-    let next = now + rolling.delay;
-    set_update(world, swarm, service, Update { next, ..update });
-    at(world, swarm, now + Duration::from_secs(1));
-}
-
-fn set_update(world: &mut World, swarm: usize, service: &Service, update: Update) {
-    if let Some(service) = world.swarm_mut(swarm).services.get_mut(&service.id) {
-        service.update = Some(update);
     }
 }
 

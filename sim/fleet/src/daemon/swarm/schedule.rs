@@ -2,6 +2,7 @@
 //! supervisor and scheduler do.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -11,7 +12,7 @@ use crate::daemon::lifecycle::GRACE;
 use crate::engine::names;
 use crate::engine::swarm::Swarm;
 use crate::engine::swarm::node::{Availability, Node};
-use crate::engine::swarm::service::{Restart, Service, Task, TaskState};
+use crate::engine::swarm::service::{Place, Restart, Service, Spec, Task, TaskState};
 use crate::world::World;
 
 /// The scheduler prefers other nodes to one on which so many tasks of a service have recently failed.
@@ -28,6 +29,7 @@ pub(super) fn note_failure(state: &mut Swarm, id: &str, now: Duration) {
     if let Some(task) = state.tasks.get(id)
         && let Some(node) = &task.node
         && let Some(service) = state.services.get_mut(&task.service)
+        && service.spec_version == task.spec_version
     {
         let failures = service.failures.entry(node.clone()).or_default();
         failures.retain(|at| now < *at + RECENT);
@@ -49,44 +51,63 @@ pub(super) fn fill(world: &mut World, swarm: usize, now: Duration) {
         .tasks
         .values()
         .filter(|task| task.state == TaskState::Pending);
-    let due = Vec::from_iter(
-        pending
-            .cloned()
-            .chain(state.services.values().flat_map(of_service)),
-    );
-    for mut task in due {
-        if task.id.is_empty() {
-            task.id = names::swarm_id(&mut world.rng);
+    let pending: Vec<Task> = pending.cloned().collect();
+    let new: Vec<NewTask> = state.services.values().flat_map(of_service).collect();
+    for task in pending {
+        assign(world, swarm, task, now);
+    }
+    for NewTask { mut task, restarts } in new {
+        task.id = names::swarm_id(&mut world.rng);
+        let state = world.swarm_mut(swarm);
+        if let Some(old) = restarts {
+            mark_replaced(state, &old);
+        } else if let Some(service) = state.services.get_mut(&task.service)
+            && let Some(update) = &mut service.update
+            && update.awaited.remove(&task.place())
+        {
+            update.monitored.insert(task.id.clone(), None);
         }
         assign(world, swarm, task, now);
     }
 }
 
-/// Returns the newest task in each slot of a service. A slot of a global service is a node.
-pub(super) fn newest<'t>(
-    tasks: &[&'t Task],
-) -> BTreeMap<(Option<u64>, Option<&'t String>), &'t Task> {
-    let mut newest = BTreeMap::new();
-    for &task in tasks {
-        let place = (
-            task.slot,
-            task.node.as_ref().filter(|_| task.slot.is_none()),
-        );
-        let known = newest.entry(place).or_insert(task);
-        if (task.created, !task.state.is_over()) >= (known.created, !known.state.is_over()) {
-            *known = task;
-        }
+/// Records that the end of a task needs no restart.
+pub(super) fn mark_replaced(state: &mut Swarm, id: &str) {
+    if let Some(task) = state.tasks.get_mut(id) {
+        task.is_replaced = true;
     }
-    newest
 }
 
-/// Returns the new tasks of a service, without ids.
-fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> Vec<Task> {
-    let newest = newest(tasks);
-    let places = match service.spec.replicas {
-        Some(count) => Vec::from_iter((1..=count).map(|slot| (Some(slot), None))),
-        None => Vec::from_iter(candidates(state, service, now).map(|node| (None, Some(&node.id)))),
-    };
+/// Groups the tasks of a service by their places.
+pub(super) fn by_place<'t>(
+    tasks: impl Iterator<Item = &'t Task>,
+) -> BTreeMap<Place, Vec<&'t Task>> {
+    let mut places = BTreeMap::<_, Vec<_>>::new();
+    for task in tasks {
+        places.entry(task.place()).or_default().push(task);
+    }
+    places
+}
+
+/// Returns the places of a service that can get a new task.
+pub(super) fn places(state: &Swarm, service: &Service, now: Duration) -> Vec<Place> {
+    match service.spec.replicas {
+        Some(count) => (1..=count).map(Place::Slot).collect(),
+        None => candidates(state, &service.spec, now)
+            .map(|node| Place::Node(node.id.clone()))
+            .collect(),
+    }
+}
+
+/// A task that has no id yet.
+struct NewTask {
+    task: Task,
+    /// The id of the task that it restarts, if any.
+    restarts: Option<String>,
+}
+
+/// Returns the new tasks of a service.
+fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> Vec<NewTask> {
     let is_lost = |task: &Task| {
         let mut nodes = task.node.iter().map(|id| state.nodes.get(id));
         nodes.any(|node| node.is_none_or(|node| node.state(now) == "down"))
@@ -95,70 +116,95 @@ fn missing(state: &Swarm, service: &Service, tasks: &[&Task], now: Duration) -> 
         let mut nodes = task.node.iter().filter_map(|id| state.nodes.get(id));
         nodes.any(|node| node.availability == Availability::Drain)
     };
-    let fills_slot = |task: &&Task| {
-        let is_kept = || task.should_run && !is_lost(task);
-        !task.state.is_over() && (task.slot.is_none() || is_kept())
-    };
-    let create = |(slot, node): (Option<u64>, Option<&String>)| {
-        let (restarts, starts_at) = match newest.get(&(slot, node)) {
-            Some(last) if fills_slot(last) => return None,
-            Some(last) if last.generation == service.generation => {
-                // A drain counts as a restart, but has no delay.
-                let has_delay = last.should_run || is_lost(last) && !is_drained(last);
-                let delay = service.spec.restart_delay * u32::from(has_delay);
-                (restarts(service, last)?, last.since + delay)
-            }
-            _ => (0, now),
+    let mut by_place = by_place(tasks.iter().copied());
+    let mut new = Vec::new();
+    for place in places(state, service, now) {
+        let mut tasks = by_place.remove(&place).unwrap_or_default();
+        let stopping = || {
+            tasks
+                .iter()
+                .filter(|old| !old.should_run && !old.state.is_over())
         };
-        let stopping = tasks.iter().filter(|old| !old.state.is_over());
-        let ends = stopping.filter_map(|old| old.ends_at.filter(|_| old.slot == slot));
-        let free_at = ends.max().filter(|_| slot.is_some()).unwrap_or_default();
-        Some(Task {
-            id: String::new(),
-            service: service.id.clone(),
-            node: node.cloned(),
-            slot,
-            generation: service.generation,
-            image: service.spec.image.clone(),
-            should_run: true,
-            stops_at: None,
-            grace: service.spec.stop_grace_period.unwrap_or(GRACE),
-            ends_at: None,
-            state: TaskState::Pending,
-            since: now,
-            created: now,
-            error: String::new(),
-            container: None,
-            exit_code: 0,
-            unreported: None,
-            ended_with_engine: false,
-            restarts,
-            starts_at: starts_at.max(free_at.min(now + OLD_TASK_TIMEOUT)),
-        })
-    };
-    places.into_iter().filter_map(create).collect()
+        if matches!(place, Place::Node(_)) && stopping().next().is_some() {
+            continue;
+        }
+        let free_at = stopping().filter_map(|old| old.ends_at).max();
+        let free_at = free_at.map_or(now, |at| at.min(now + OLD_TASK_TIMEOUT));
+        tasks.retain(|task| !task.is_replaced);
+        let update = service.update.as_ref();
+        if tasks.is_empty() || update.is_some_and(|update| update.awaited.contains(&place)) {
+            new.push(NewTask {
+                task: create(service, &place, free_at, now),
+                restarts: None,
+            });
+        }
+        // A place has several tasks during an update with `start-first`, and each is restarted.
+        for last in tasks {
+            let is_kept = last.is_live() && (last.slot.is_none() || !is_lost(last));
+            if is_kept || !is_restarted(last) {
+                continue;
+            }
+            // A drain counts as a restart, but has no delay.
+            let has_delay = last.should_run || is_lost(last) && !is_drained(last);
+            let delay = last.spec.restart_delay * u32::from(has_delay);
+            let mut task = create(service, &place, free_at.max(last.since + delay), now);
+            task.restarts = u64::from(last.should_run || last.slot.is_some());
+            if last.spec_version == service.spec_version {
+                task.restarts += last.restarts;
+            }
+            let restarts = Some(last.id.clone());
+            new.push(NewTask { task, restarts });
+        }
+    }
+    new
 }
 
-/// Returns the restart count of the task that replaces `last`, if one does.
-fn restarts(service: &Service, last: &Task) -> Option<u64> {
-    let spec = &service.spec;
+fn create(service: &Service, place: &Place, starts_at: Duration, now: Duration) -> Task {
+    let (slot, node) = match place {
+        Place::Slot(slot) => (Some(*slot), None),
+        Place::Node(id) => (None, Some(id.clone())),
+    };
+    Task {
+        id: String::new(),
+        service: service.id.clone(),
+        node,
+        slot,
+        spec: Arc::new(service.spec.clone()),
+        spec_version: service.spec_version,
+        is_replaced: false,
+        image: service.spec.image.clone(),
+        should_run: true,
+        stops_at: None,
+        grace: service.spec.stop_grace_period.unwrap_or(GRACE),
+        ends_at: None,
+        state: TaskState::Pending,
+        since: now,
+        created: now,
+        error: String::new(),
+        container: None,
+        exit_code: 0,
+        unreported: None,
+        ended_with_engine: false,
+        restarts: 0,
+        starts_at,
+    }
+}
+
+/// Returns whether the restart policy of a task, not that of its service, replaces it after its end.
+pub(super) fn is_restarted(last: &Task) -> bool {
+    let spec = &last.spec;
     let is_wanted = match spec.restart {
         Restart::Any if !spec.is_job => true,
         Restart::Any | Restart::OnFailure => last.state != TaskState::Complete,
         Restart::None => false,
     };
-    let has_attempts = spec.max_attempts == 0 || last.restarts < spec.max_attempts;
-    let counts = last.should_run || last.slot.is_some();
-    (is_wanted && has_attempts).then(|| last.restarts + u64::from(counts))
+    is_wanted && (spec.max_attempts == 0 || last.restarts < spec.max_attempts)
 }
 
-fn candidates<'s>(
-    state: &'s Swarm,
-    service: &'s Service,
-    now: Duration,
-) -> impl Iterator<Item = &'s Node> {
-    let nodes = state.nodes.values();
-    nodes.filter(move |node| node.availability == Availability::Active && service.wants(node, now))
+fn candidates<'s>(state: &'s Swarm, spec: &Spec, now: Duration) -> impl Iterator<Item = &'s Node> {
+    state.nodes.values().filter(move |node| {
+        node.availability == Availability::Active && node.is_ready(now) && spec.allows(node)
+    })
 }
 
 /// Stores a pending task, and starts it if a node can take it.
@@ -194,7 +240,7 @@ fn ranked<'s>(state: &'s Swarm, task: &Task, now: Duration) -> Vec<&'s Node> {
     let Some(service) = state.services.get(&task.service) else {
         return Vec::new();
     };
-    let spec = &service.spec;
+    let spec = &*task.spec;
     let shares_port = |other: &Task| {
         let taken = || {
             state
@@ -211,7 +257,7 @@ fn ranked<'s>(state: &'s Swarm, task: &Task, now: Duration) -> Vec<&'s Node> {
     for other in state.tasks.values().filter(|one| !one.state.is_over()) {
         let node = other.node.as_deref().unwrap_or_default();
         let (own, all, is_port_taken) = load.entry(node).or_default();
-        *own += u64::from(other.service == service.id);
+        *own += u64::from(other.service == service.id && other.should_run);
         *all += 1;
         *is_port_taken |= shares_port(other);
     }
@@ -220,7 +266,7 @@ fn ranked<'s>(state: &'s Swarm, task: &Task, now: Duration) -> Vec<&'s Node> {
         let (own, _, is_port_taken) = load_of(node);
         !is_port_taken && (spec.max_per_node == 0 || own < spec.max_per_node)
     };
-    let mut nodes = Vec::from_iter(candidates(state, service, now).filter(has_room));
+    let mut nodes = Vec::from_iter(candidates(state, spec, now).filter(has_room));
     nodes.sort_by_cached_key(|node| {
         let failures = service.failures.get(&node.id).into_iter().flatten();
         let recent = failures.filter(|at| now < **at + RECENT).count();

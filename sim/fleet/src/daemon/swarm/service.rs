@@ -9,8 +9,7 @@ use crate::daemon::clock::enter;
 use crate::daemon::swarm;
 use crate::engine::image::{Behaviour, Reference};
 use crate::engine::names;
-use crate::engine::swarm::Swarm;
-use crate::engine::swarm::service::{Service, Spec, Task, TaskState, Update};
+use crate::engine::swarm::service::{Service, Spec, TaskState};
 use crate::handle::Fleet;
 use crate::ids::HostId;
 use crate::world::World;
@@ -110,8 +109,8 @@ pub fn create(
     let service = Service {
         id: id.clone(),
         spec,
+        spec_version: version,
         previous: None,
-        generation: 1,
         created: now,
         updated: now,
         version,
@@ -145,62 +144,116 @@ pub fn update(
     change(&mut spec);
     spec.image = named(&spec.image)?;
     spec.lacks_placement &= spec.constraints.is_empty();
-    let runs_same_tasks = service.spec.runs_same_tasks(&spec);
-    let has_new_constraints = service.spec.constraints != spec.constraints;
     let state = world.swarm_mut(swarm);
     let version = state.bump(now);
+    // A slot that is scaled away and back begins anew.
+    for task in state.tasks.values_mut().filter(|task| task.service == id) {
+        task.is_replaced |= task.slot > spec.replicas;
+    }
     if let Some(service) = state.services.get_mut(&id) {
-        let previous = std::mem::replace(&mut service.spec, spec);
-        service.previous = Some(Box::new(previous));
+        service.previous = Some((
+            Box::new(std::mem::replace(&mut service.spec, spec)),
+            std::mem::replace(&mut service.spec_version, version),
+        ));
         service.version = version;
         service.updated = now;
         service.failures.clear();
-        service.generation += u64::from(!runs_same_tasks || has_new_constraints);
     }
-    if runs_same_tasks && has_new_constraints {
-        keep_fitting_tasks(state, &id);
-    }
-    // Each update resets the status, so a paused update continues. Only a replaced task sets it again.
-    let service = state.services.get(&id);
-    let replaces = service.is_some_and(|service| has_outdated_slot(state, service));
-    if let Some(service) = state.services.get_mut(&id) {
-        service.update = replaces.then_some(Update {
-            started: now,
-            completed: None,
-            next: now,
-            is_paused: false,
-        });
-    }
+    swarm::updater::begin(state, &id, now);
     // A reconciliation that is already pending may have no alarm.
     swarm::tasks::wake_at(world, swarm, &id, now + swarm::SOON);
     swarm::soon(world, swarm, now);
     Ok(id)
 }
 
-/// Keeps the current tasks of a service whose constraints have changed, if their nodes still satisfy them.
-fn keep_fitting_tasks(state: &mut Swarm, id: &str) {
-    let Some(service) = state.services.get(id) else {
-        return;
-    };
-    for task in state.tasks.values_mut().filter(|task| task.service == id) {
-        let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
-        if task.generation + 1 == service.generation
-            && node.is_some_and(|node| service.allows(node))
-        {
-            task.generation = service.generation;
-        }
+/// Swaps the specification of a service with its previous one, and returns its id.
+pub fn roll_back(
+    world: &mut World,
+    swarm: usize,
+    text: &str,
+    now: Duration,
+) -> Result<String, EngineError> {
+    let service = world.swarm(swarm).find_service(text)?;
+    let id = service.id.clone();
+    if service.previous.is_none() {
+        let text = format!(
+            "rpc error: code = FailedPrecondition desc = service {id} does not have a previous spec"
+        );
+        return Err(EngineError::new(400, text));
     }
+    swarm::updater::roll_back(world.swarm_mut(swarm), &id, None, now);
+    swarm::at(world, swarm, now + swarm::SOON);
+    Ok(id)
 }
 
-/// Returns whether the newest task of some slot is from an older specification.
-fn has_outdated_slot(state: &Swarm, service: &Service) -> bool {
-    let tasks = state.tasks.values();
-    let tasks: Vec<&Task> = tasks.filter(|task| task.service == service.id).collect();
-    let mut newest = swarm::schedule::newest(&tasks).into_values();
-    newest.any(|task| task.should_run && task.generation < service.generation)
+/// Returns a registry token that no earlier write has stored.
+pub fn new_token(world: &World, swarm: usize) -> u64 {
+    world.swarm(swarm).version + 1
+}
+
+/// Returns the swarm that has a leader and this service.
+fn swarm_of(world: &World, service: &str) -> Option<usize> {
+    let mut swarms = world.engines.swarms.iter();
+    swarms.rposition(|swarm| swarm.leader.is_some() && swarm.find_service(service).is_ok())
+}
+
+fn deploy(
+    world: &mut World,
+    service: &str,
+    spec: &Spec,
+    token: Token,
+    now: Duration,
+) -> Option<String> {
+    let swarm = swarm_of(world, service)?;
+    let new_token = new_token(world, swarm);
+    let change = |stored: &mut Spec| {
+        *stored = Spec {
+            force: stored.force,
+            token: match token {
+                Token::Kept => stored.token,
+                Token::New => new_token,
+            },
+            ..spec.clone()
+        };
+    };
+    update(world, swarm, service, change, now).ok()
+}
+
+/// The registry token of a deployment.
+#[derive(Clone, Copy)]
+enum Token {
+    Kept,
+    New,
 }
 
 impl Fleet {
+    /// Returns the specification of a service, if its swarm has a leader.
+    pub fn service_spec(&self, service: &str) -> Option<Spec> {
+        enter(self, |world, _| {
+            let found = world.swarm(swarm_of(world, service)?).find_service(service);
+            Some(found.ok()?.spec.clone())
+        })
+    }
+
+    /// Replaces the whole specification of a service, as `docker stack deploy` does. Only
+    /// `ForceUpdate` and the registry token stay.
+    ///
+    /// Returns whether it has succeeded, which requires the service and a leader.
+    pub fn deploy(&self, service: &str, spec: &Spec) -> bool {
+        enter(self, |world, now| {
+            deploy(world, service, spec, Token::Kept, now)
+        })
+        .is_some()
+    }
+
+    /// Like [`Fleet::deploy`], but stores a new token, as `--with-registry-auth` does in many CI jobs.
+    pub fn deploy_with_token(&self, service: &str, spec: &Spec) -> bool {
+        enter(self, |world, now| {
+            deploy(world, service, spec, Token::New, now)
+        })
+        .is_some()
+    }
+
     /// Makes a service look as if a client of the API had created it without `Placement`.
     ///
     /// Returns whether there is such a service. Its constraints are dropped.

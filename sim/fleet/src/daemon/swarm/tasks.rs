@@ -40,10 +40,10 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
     if task.state.is_over() || task.state == TaskState::Running {
         return;
     }
-    let Some(service) = state.services.get(&task.service).cloned() else {
+    if !state.services.contains_key(&task.service) {
         change(world, swarm, id, TaskState::Shutdown, now);
         return;
-    };
+    }
     let Some(host) = host_of(world, swarm, &task) else {
         // The node is unreachable. Retry until it recovers.
         later(world, swarm, id, now + Duration::from_secs(2));
@@ -51,7 +51,7 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
     };
     match task.state {
         TaskState::Assigned => prepare(world, swarm, host, &task, now),
-        TaskState::Preparing => make(world, swarm, host, &task, &service, now),
+        TaskState::Preparing => make(world, swarm, host, &task, now),
         TaskState::Starting => start(world, swarm, host, &task, now),
         _ => {}
     }
@@ -76,21 +76,19 @@ pub(crate) fn passed_check(world: &mut World, host: HostId, id: &str, now: Durat
     let Some(swarm) = world.engine(host).membership.as_ref().map(|one| one.swarm) else {
         return;
     };
-    let state = world.swarm(swarm);
+    let state = world.swarm_mut(swarm);
     let task = state
         .tasks
         .get(id)
         .filter(|one| one.state == TaskState::Starting);
-    let Some(service) = task.and_then(|one| state.services.get(&one.service)) else {
+    let Some(service) = task.and_then(|one| state.services.get_mut(&one.service)) else {
         return;
     };
-    if service
-        .update
-        .as_ref()
-        .is_some_and(|one| one.completed.is_none())
-    {
-        let monitored = now + service.spec.update.monitor;
-        swarm::at(world, swarm, monitored);
+    if let Some(update) = service.update.as_mut().filter(|one| one.is_active()) {
+        if let Some(runs_since) = update.monitored.get_mut(id) {
+            *runs_since = Some(now);
+        }
+        swarm::soon(world, swarm, now);
     }
     change(world, swarm, id, TaskState::Running, now);
 }
@@ -170,23 +168,16 @@ fn prepare(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Dura
 }
 
 /// Creates the container of a task.
-fn make(
-    world: &mut World,
-    swarm: usize,
-    host: HostId,
-    task: &Task,
-    service: &Service,
-    now: Duration,
-) {
+fn make(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Duration) {
     if world.engine(host).images.find(&task.image).is_none()
         && let Ok(reference) = Reference::parse(&task.image)
     {
         // If the pull fails, creating the container fails too, and the task reports that error.
         let _ = pull::at_once(world, host, &reference, None, now);
     }
-    let name = task.name(&service.spec.name);
-    let spec = container_spec(world, swarm, task, service);
-    let made = check_networks(world, host, service)
+    let name = task.name(&task.spec.name);
+    let spec = container_spec(world, swarm, task);
+    let made = check_networks(world, host, task)
         .and_then(|()| check_bind_sources(world, host, &spec))
         .and_then(|()| lifecycle::create(world, host, Some(&name), spec, now));
     match made {
@@ -207,9 +198,9 @@ fn make(
     }
 }
 
-fn check_networks(world: &World, host: HostId, service: &Service) -> Result<(), EngineError> {
+fn check_networks(world: &World, host: HostId, task: &Task) -> Result<(), EngineError> {
     let mut membership = world.engine(host).membership.iter();
-    if service.spec.networks.is_empty() || !membership.any(|own| own.has_lost_network) {
+    if task.spec.networks.is_empty() || !membership.any(|own| own.has_lost_network) {
         return Ok(());
     }
     let message = "cannot create a swarm scoped network when swarm is not active";
@@ -252,8 +243,8 @@ fn fail(
     swarm::soon(world, swarm, now);
 }
 
-fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -> Spec {
-    let spec = &service.spec;
+fn container_spec(world: &World, swarm: usize, task: &Task) -> Spec {
+    let spec = &task.spec;
     let state = world.swarm(swarm);
     let node = task.node.as_ref().and_then(|id| state.nodes.get(id));
     let mut labels = spec.container_labels.clone();
@@ -262,7 +253,10 @@ fn container_spec(world: &World, swarm: usize, task: &Task, service: &Service) -
             "com.docker.swarm.node.id".to_owned(),
             task.node.clone().unwrap_or_default(),
         ),
-        ("com.docker.swarm.service.id".to_owned(), service.id.clone()),
+        (
+            "com.docker.swarm.service.id".to_owned(),
+            task.service.clone(),
+        ),
         (
             "com.docker.swarm.service.name".to_owned(),
             spec.name.clone(),

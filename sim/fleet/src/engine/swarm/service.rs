@@ -1,6 +1,7 @@
 //! The services of a swarm and their tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::node::Node;
@@ -59,10 +60,12 @@ pub struct Spec {
     pub update: UpdateConfig,
     /// The number of forced updates (`ForceUpdate`).
     pub force: u64,
+    /// Identifies the stored registry token, which the API never shows. 0 if there is none.
+    pub token: u64,
 }
 
 impl Spec {
-    /// Returns whether a task of this specification is also one of `other`, on a node that fits both.
+    /// Returns whether both specifications have the same tasks, apart from placement and token.
     pub(crate) fn runs_same_tasks(&self, other: &Self) -> bool {
         *other
             == Self {
@@ -70,9 +73,16 @@ impl Spec {
                 replicas: other.replicas,
                 update: other.update,
                 constraints: other.constraints.clone(),
+                max_per_node: other.max_per_node,
                 lacks_placement: other.lacks_placement,
+                token: other.token,
                 ..self.clone()
             }
+    }
+
+    /// Returns whether a node satisfies the constraints.
+    pub fn allows(&self, node: &Node) -> bool {
+        self.constraints.iter().all(|one| node.fits(one))
     }
 }
 
@@ -106,8 +116,36 @@ pub struct UpdateConfig {
     pub monitor: Duration,
     /// Whether the update order is `start-first`.
     pub starts_first: bool,
-    /// Whether a failed task pauses the update.
-    pub pauses: bool,
+    /// The response to a new task that ends while it is monitored.
+    pub on_failure: FailureAction,
+}
+
+/// The response of an update to a failed task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureAction {
+    /// It replaces no further tasks.
+    Pause,
+    /// It ignores the failure.
+    Continue,
+    /// It restores the previous specification.
+    Rollback,
+}
+
+impl FailureAction {
+    /// Parses the name of an action.
+    pub fn parse(text: &str) -> Option<Self> {
+        let all = [Self::Pause, Self::Continue, Self::Rollback];
+        all.into_iter().find(|action| action.name() == text)
+    }
+
+    /// Returns its name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Pause => "pause",
+            Self::Continue => "continue",
+            Self::Rollback => "rollback",
+        }
+    }
 }
 
 impl Default for UpdateConfig {
@@ -117,7 +155,7 @@ impl Default for UpdateConfig {
             delay: Duration::ZERO,
             monitor: Duration::from_secs(5),
             starts_first: false,
-            pauses: true,
+            on_failure: FailureAction::Pause,
         }
     }
 }
@@ -129,10 +167,10 @@ pub struct Service {
     pub id: String,
     /// The current specification.
     pub spec: Spec,
-    /// The specification before the last update.
-    pub(crate) previous: Option<Box<Spec>>,
-    /// Incremented by each update that requires new tasks.
-    pub(crate) generation: u64,
+    /// The index of the write that stored the specification.
+    pub(crate) spec_version: u64,
+    /// The specification before the last update, and its version.
+    pub(crate) previous: Option<(Box<Spec>, u64)>,
     pub(crate) created: Duration,
     pub(crate) updated: Duration,
     /// The index of its last change.
@@ -153,16 +191,61 @@ pub struct Update {
     pub(crate) next: Duration,
     /// Whether a failed task has paused it.
     pub is_paused: bool,
+    /// Whether it restores the previous specification.
+    pub is_rollback: bool,
+    /// The id of the task that has paused it, or caused the rollback.
+    pub(crate) failed_task: Option<String>,
+    /// The ids of the tasks that were dirty when it started, and that it has yet to replace.
+    pub(crate) dirty: BTreeSet<String>,
+    /// The places that are about to get a new task.
+    pub(crate) awaited: BTreeSet<Place>,
+    /// The ids of its new tasks, and when each began to run.
+    pub(crate) monitored: BTreeMap<String, Option<Duration>>,
 }
 
 impl Update {
-    pub(crate) fn state(&self) -> &'static str {
-        match self.completed {
-            Some(_) => "completed",
-            None if self.is_paused => "paused",
-            None => "updating",
+    /// Returns its `UpdateStatus.State`.
+    pub fn state(&self) -> &'static str {
+        match (self.is_rollback, self.completed, self.is_paused) {
+            (false, Some(_), _) => "completed",
+            (false, None, true) => "paused",
+            (false, None, false) => "updating",
+            (true, Some(_), _) => "rollback_completed",
+            (true, None, true) => "rollback_paused",
+            (true, None, false) => "rollback_started",
         }
     }
+
+    /// Returns its `UpdateStatus.Message`.
+    pub fn message(&self) -> String {
+        let kind = if self.is_rollback {
+            "rollback"
+        } else {
+            "update"
+        };
+        let cause = "due to failure or early termination of task";
+        match (self.completed, &self.failed_task) {
+            (Some(_), _) => format!("{kind} completed"),
+            (None, Some(task)) if self.is_paused => format!("{kind} paused {cause} {task}"),
+            (None, Some(task)) => format!("update rolled back {cause} {task}"),
+            (None, None) if self.is_rollback => "manually requested rollback".to_owned(),
+            (None, None) => "update in progress".to_owned(),
+        }
+    }
+
+    /// Returns whether it has neither completed nor paused.
+    pub fn is_active(&self) -> bool {
+        self.completed.is_none() && !self.is_paused
+    }
+}
+
+/// The position that a task and its successors fill.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Place {
+    /// A slot of a replicated service.
+    Slot(u64),
+    /// A node of a global service, by its id.
+    Node(String),
 }
 
 /// A task of a service.
@@ -176,8 +259,12 @@ pub struct Task {
     pub node: Option<String>,
     /// The slot number, or `None` in a global service.
     pub slot: Option<u64>,
-    /// The generation of the service that it was created from.
-    pub(crate) generation: u64,
+    /// The specification that it was created from. Later edits of its service do not change it.
+    pub spec: Arc<Spec>,
+    /// The version of that specification.
+    pub(crate) spec_version: u64,
+    /// Whether its place no longer depends on it, so that its end causes no restart.
+    pub(crate) is_replaced: bool,
     /// The image.
     pub image: String,
     /// Whether it should run.
@@ -203,7 +290,7 @@ pub struct Task {
     pub unreported: Option<u8>,
     /// Whether it has ended because its engine stopped.
     pub ended_with_engine: bool,
-    /// The number of replacements in its slot since the last update.
+    /// The number of replacements in its slot with this version of the specification.
     pub(crate) restarts: u64,
     /// The end of its restart delay. Until then, its desired state is `ready`.
     pub starts_at: Duration,
@@ -255,6 +342,25 @@ impl TaskState {
 }
 
 impl Task {
+    pub(crate) fn place(&self) -> Place {
+        match self.slot {
+            Some(slot) => Place::Slot(slot),
+            None => Place::Node(self.node.clone().unwrap_or_default()),
+        }
+    }
+
+    /// Returns whether it should run, and has not ended.
+    pub fn is_live(&self) -> bool {
+        self.should_run && !self.state.is_over()
+    }
+
+    /// Returns whether its state is between `ready` and `running`, so that it needs no token.
+    fn has_pulled(&self, now: Duration) -> bool {
+        // A task is prepared during its restart delay.
+        let is_ready = self.state == TaskState::Assigned && now < self.starts_at;
+        self.is_live() && (is_ready || self.state >= TaskState::Starting)
+    }
+
     /// Returns the name of its container: `service.slot.id`, `service.node.id`.
     pub(crate) fn name(&self, service: &str) -> String {
         format!("{}.{}", self.short_name(service), self.id)
@@ -271,6 +377,26 @@ impl Task {
 }
 
 impl Service {
+    /// Returns whether an update replaces a task, which is on `node` (swarmkit's `IsTaskDirty`).
+    ///
+    /// Another placement and another token are each excused, but not both together.
+    pub(crate) fn is_dirty(&self, task: &Task, node: Option<&Node>, now: Duration) -> bool {
+        let (new, old) = (&self.spec, &*task.spec);
+        if task.spec_version == self.spec_version {
+            return false;
+        }
+        if !new.runs_same_tasks(old) {
+            return true;
+        }
+        let is_moved = new.constraints != old.constraints || new.max_per_node != old.max_per_node;
+        match (is_moved, new.token != old.token) {
+            (false, false) => false,
+            (true, false) => !node.is_some_and(|node| new.allows(node)),
+            (false, true) => !task.has_pulled(now),
+            (true, true) => true,
+        }
+    }
+
     /// Returns whether a node may have tasks.
     pub(crate) fn wants(&self, node: &Node, now: Duration) -> bool {
         node.is_ready(now) && self.fits(node)
@@ -278,11 +404,6 @@ impl Service {
 
     /// Returns whether a node may have tasks once it is ready.
     pub fn fits(&self, node: &Node) -> bool {
-        node.availability != super::node::Availability::Drain && self.allows(node)
-    }
-
-    /// Returns whether a node satisfies the constraints.
-    pub(crate) fn allows(&self, node: &Node) -> bool {
-        self.spec.constraints.iter().all(|one| node.fits(one))
+        node.availability != super::node::Availability::Drain && self.spec.allows(node)
     }
 }

@@ -407,7 +407,7 @@ fn rows(local: &LocalImage, wall: Duration, is_whole: bool) -> Vec<Value> {
             "Repository": repository,
             "Tag": tag,
             "ID": if is_whole { local.shown_id.clone() } else { names::short(&local.shown_id) },
-            "Digest": &image.digest,
+            "Digest": local.digest_in(repository).unwrap_or("<none>"),
             "CreatedSince": if image.created.is_zero() {
                 "N/A".to_owned()
             } else {

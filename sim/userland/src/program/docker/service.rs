@@ -14,7 +14,7 @@ use fleet::engine::image::{Reference, without_digest};
 use fleet::engine::names;
 use fleet::engine::swarm::Swarm;
 use fleet::engine::swarm::service::{
-    RESTARTS, Restart, Service, Spec, Task, TaskState, UpdateConfig,
+    FailureAction, RESTARTS, Restart, Service, Spec, Task, TaskState, UpdateConfig,
 };
 use fleet::engine::value::{Value, map};
 
@@ -62,6 +62,8 @@ const CREATE: &[Flag] = &[
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
+    Flag::value("update-failure-action"),
+    Flag::value("update-monitor"),
     Flag::value("entrypoint"),
     Flag::value("stop-grace-period"),
     Flag::switch("detach").short('d'),
@@ -83,6 +85,8 @@ const UPDATE: &[Flag] = &[
     Flag::value("update-parallelism"),
     Flag::value("update-delay"),
     Flag::value("update-order"),
+    Flag::value("update-failure-action"),
+    Flag::value("update-monitor"),
     Flag::value("stop-grace-period"),
     Flag::switch("force"),
     Flag::switch("detach").short('d'),
@@ -98,6 +102,7 @@ impl Docker<'_> {
             ["ps", rest @ ..] => self.tasks_of_services(rest).await,
             ["create", rest @ ..] => self.create_service(rest).await,
             ["update", rest @ ..] => self.update_service(rest).await,
+            ["rollback", rest @ ..] => self.roll_back(rest).await,
             ["scale", rest @ ..] => self.scale(rest).await,
             ["rm" | "remove", rest @ ..] => {
                 let flags = Flags::parse(&[], rest)?;
@@ -213,6 +218,9 @@ impl Docker<'_> {
         let id = self
             .engine(|world, host, now| {
                 let swarm = managed(world, host)?;
+                if flags.has("with-registry-auth") {
+                    spec.token = service::new_token(world, swarm);
+                }
                 service::create(world, swarm, spec, now)
             })
             .await?;
@@ -282,6 +290,7 @@ impl Docker<'_> {
             health: health_check(flags)?,
             update: rolling(flags, UpdateConfig::default())?,
             force: 0,
+            token: 0,
         })
     }
 
@@ -305,7 +314,11 @@ impl Docker<'_> {
         let id = self
             .engine(|world, host, now| {
                 let swarm = managed(world, host)?;
+                let token = service::new_token(world, swarm);
                 let change = |spec: &mut Spec| {
+                    if flags.has("with-registry-auth") {
+                        spec.token = token;
+                    }
                     change(spec, &flags, replicas, update);
                     (spec.restart, spec.max_attempts) = policy;
                     spec.stop_grace_period = grace.or(spec.stop_grace_period);
@@ -314,6 +327,23 @@ impl Docker<'_> {
                     }
                 };
                 service::update(world, swarm, &name, change, now)
+            })
+            .await?;
+        self.invocation.print(&format!("{name}\n"));
+        self.converge(&id, &flags).await
+    }
+
+    async fn roll_back(&mut self, words: &[&str]) -> Outcome {
+        let known = [
+            Flag::switch("detach").short('d'),
+            Flag::switch("quiet").short('q'),
+        ];
+        let flags = Flags::parse(&known, words)?;
+        let name = only(&flags, "service rollback")?;
+        let id = self
+            .engine(|world, host, now| {
+                let swarm = managed(world, host)?;
+                service::roll_back(world, swarm, name, now)
             })
             .await?;
         self.invocation.print(&format!("{name}\n"));
@@ -387,10 +417,13 @@ impl Docker<'_> {
                     Ok((running, wanted, service.update.clone()))
                 })
                 .await?;
-            if update.as_ref().is_some_and(|one| one.is_paused) {
-                return Err(said(
-                    "service update paused: update paused due to failure or early termination of a task",
-                ));
+            if let Some(update) = update.as_ref().filter(|one| one.is_paused) {
+                let kind = if update.is_rollback {
+                    "rollback"
+                } else {
+                    "update"
+                };
+                return Err(said(format!("service {kind} paused: {}", update.message())));
             }
             if running >= wanted && update.is_none_or(|one| one.completed.is_some()) {
                 break;
@@ -471,7 +504,17 @@ fn rolling(flags: &Flags, old: UpdateConfig) -> Result<UpdateConfig, Failure> {
             Some(text) => text == "start-first",
             None => old.starts_first,
         },
-        ..old
+        monitor: flags
+            .value("update-monitor")
+            .map_or(Ok(old.monitor), span)?,
+        on_failure: match flags.value("update-failure-action") {
+            Some(text) => FailureAction::parse(text).ok_or_else(|| {
+                said(format!(
+                    "Error response from daemon: unrecognized update failure action {text}"
+                ))
+            })?,
+            None => old.on_failure,
+        },
     })
 }
 

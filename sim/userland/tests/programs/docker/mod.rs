@@ -6,6 +6,7 @@ mod images;
 mod msr;
 mod programs;
 mod state;
+mod updates;
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use crate::cluster::Cluster;
 use crate::dnf::REPOSITORY;
 use crate::testing::{bash, host_of};
 
-const CURL: &str = "curl -sS --unix-socket /var/run/docker.sock";
+pub(super) const CURL: &str = "curl -sS --unix-socket /var/run/docker.sock";
 
 /// A database that needs 20 s of its 60 s to shut down.
 const DATABASE: &str = "docker service create --quiet --name db --constraint node.role==worker \
@@ -27,7 +27,7 @@ bridge=$(docker network inspect --format '{{index .Options "com.docker.network.b
 echo "$bridge""#;
 
 /// Returns a swarm with two workers and the database, and the id and the host of the database's node.
-async fn with_database(flags: &str) -> (Cluster, String, usize) {
+pub(super) async fn with_database(flags: &str) -> (Cluster, String, usize) {
     let cluster = Cluster::swarm(1, 1, 2).await;
     // Updates of a node that has just joined can conflict with its own reports.
     cluster.wait(60).await;
@@ -42,12 +42,12 @@ async fn with_database(flags: &str) -> (Cluster, String, usize) {
 }
 
 impl Cluster {
-    async fn database(&self) -> Value {
+    pub(super) async fn database(&self) -> Value {
         self.get(0, "/services/db").await.1
     }
 
     /// Sends a changed spec of the database, and returns the response.
-    async fn edit(&self, service: &Value, change: impl FnOnce(&mut Value)) -> String {
+    pub(super) async fn edit(&self, service: &Value, change: impl FnOnce(&mut Value)) -> String {
         let mut spec = service["Spec"].clone();
         change(&mut spec);
         let version = &service["Version"]["Index"];
@@ -61,7 +61,7 @@ impl Cluster {
         ran.stdout
     }
 
-    async fn pin(&self, node: &str) {
+    pub(super) async fn pin(&self, node: &str) {
         let pin = |spec: &mut Value| {
             spec["Labels"]["pin"] = json!(node);
             spec["TaskTemplate"]["Placement"]["Constraints"] = json!([format!("node.id=={node}")]);
@@ -71,12 +71,12 @@ impl Cluster {
     }
 
     /// Returns the state of each task of the database, newest first.
-    async fn states(&self) -> String {
+    pub(super) async fn states(&self) -> String {
         let list = "docker service ps --format '{{.CurrentState}}' db | cut -d ' ' -f 1 | xargs";
         self.good(0, list).await.trim().to_owned()
     }
 
-    async fn set_availability(&self, node: &str, availability: &str) {
+    pub(super) async fn set_availability(&self, node: &str, availability: &str) {
         let update = format!("docker node update --availability {availability} {node}");
         self.good(0, &update).await;
     }
@@ -86,7 +86,7 @@ impl Cluster {
         all.iter().map(|shutdown| shutdown.is_clean).collect()
     }
 
-    fn moves(&self) -> usize {
+    pub(super) fn moves(&self) -> usize {
         self.see(|world, _| world.swarm(0).moves.len())
     }
 }
