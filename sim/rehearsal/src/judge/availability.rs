@@ -16,6 +16,7 @@ use product::run::Job;
 
 use super::inventory::Inventory;
 use super::layout::Layout;
+use super::leftovers::PAUSED_FOR;
 use super::steps::Steps;
 use super::{Invariant, Violations};
 
@@ -49,6 +50,8 @@ struct Node {
     wanted: Option<Service>,
     /// Whether it was drained at the start of the run, after a `roll` or `patch` had begun there.
     is_half_changed: bool,
+    /// Whether it is paused while a replica returns to another node. Its tasks keep running.
+    is_standing_by: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -95,6 +98,7 @@ impl Availability {
                     Some(_) => IN_SERVICE,
                     None => node.service,
                 };
+                node.is_standing_by = real.labels.contains_key(PAUSED_FOR);
                 let is_unfinished =
                     |key: &String| key.ends_with(".failed-command") || key.contains(".roll.");
                 node.is_half_changed =
@@ -102,6 +106,12 @@ impl Availability {
                 let is_member = inventory.was_member(index, id);
                 node.wanted =
                     (is_member && (is_listed || wanted == node.service)).then_some(wanted);
+                if node.is_standing_by && node.wanted == Some(node.service) {
+                    // The script of an earlier run may still end the pause by itself.
+                    let must_end = matches!(job, Job::Apply(_) | Job::Roll(_) | Job::Patch(_))
+                        && layout.selected.len() == layout.hosts.len();
+                    node.wanted = must_end.then_some(IN_SERVICE);
+                }
             }
             swarm.managers = real.managers().count();
             swarm.replicas = inventory.replicas(index);
@@ -138,7 +148,9 @@ impl Availability {
                 let Some(real) = real.nodes.get(id) else {
                     continue;
                 };
-                let is_marked = real.labels.contains_key(MARKER);
+                let is_marked = [MARKER, PAUSED_FOR]
+                    .iter()
+                    .any(|key| real.labels.contains_key(*key));
                 if node.is_displaced() && (is_done || !is_marked) {
                     let (name, service) = (&real.host_name, node.service);
                     let state = match service.is_cordoned {
@@ -274,6 +286,7 @@ impl Swarm {
                 service: IN_SERVICE,
                 wanted: None,
                 is_half_changed: false,
+                is_standing_by: false,
             };
             self.nodes.insert(record.node.clone(), node);
         }
@@ -290,7 +303,11 @@ impl Swarm {
             SwarmEvent::ManagerUp | SwarmEvent::WorkerUp => node.down = None,
             SwarmEvent::Promoted => node.is_manager = true,
             SwarmEvent::Demoted => node.is_manager = false,
-            SwarmEvent::AvailabilitySet(scheduling) => node.service.scheduling = scheduling,
+            SwarmEvent::AvailabilitySet(scheduling) => {
+                node.service.scheduling = scheduling;
+                node.is_standing_by = scheduling == Scheduling::Pause
+                    && record.labels.iter().any(|key| key == PAUSED_FOR);
+            }
             SwarmEvent::Cordoned(is_cordoned) => node.service.is_cordoned = is_cordoned,
             SwarmEvent::Removed => drop(self.nodes.remove(&record.node)),
             SwarmEvent::Joined(..) | SwarmEvent::QuorumLost => {}
@@ -308,6 +325,8 @@ impl Node {
     fn is_unavailable(&self, layout: &Layout) -> bool {
         let counts = |down: Down| down.is_by_run || down.since < layout.began;
         let is_worker = self.wanted.is_some() && layout.workers.contains(&self.host);
-        is_worker && (self.is_displaced() || self.down.is_some_and(counts))
+        let is_withdrawn =
+            self.is_displaced() && (self.service.is_cordoned || !self.is_standing_by);
+        is_worker && (is_withdrawn || self.down.is_some_and(counts))
     }
 }

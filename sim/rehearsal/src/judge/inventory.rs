@@ -20,6 +20,7 @@ use rand::rngs::SmallRng;
 
 use super::layout::Layout;
 use super::steps::{Steps, Target};
+use super::storage::Storage;
 use super::{Invariant, Violations, restart};
 
 /// The name of every canary.
@@ -120,14 +121,19 @@ pub(super) struct Replica {
 
 impl Inventory {
     /// Creates the canaries and records everything that must survive.
-    pub(super) fn take(world: &mut World, layout: &Layout, now: Duration) -> Self {
+    pub(super) fn take(
+        world: &mut World,
+        layout: &Layout,
+        storage: &Storage,
+        now: Duration,
+    ) -> Self {
         let hosts = layout.hosts.values();
         let swarms = hosts.filter_map(|host| Some(membership(world, *host, now)?.0));
         let swarms: BTreeSet<usize> = swarms.collect();
         // Use a separate RNG for canary ids, so that the run's random sequence is unchanged.
         let rng = std::mem::replace(&mut world.rng, SmallRng::seed_from_u64(u64::MAX));
         let clusters = swarms.into_iter();
-        let clusters = clusters.map(|swarm| (swarm, Cluster::take(world, swarm, now)));
+        let clusters = clusters.map(|swarm| (swarm, Cluster::take(world, swarm, storage, now)));
         let clusters = clusters.collect();
         world.rng = rng;
         Self {
@@ -203,7 +209,7 @@ impl Inventory {
 }
 
 impl Cluster {
-    fn take(world: &mut World, swarm: usize, now: Duration) -> Self {
+    fn take(world: &mut World, swarm: usize, storage: &Storage, now: Duration) -> Self {
         let spec = swarm::service::Spec {
             name: CANARY.to_owned(),
             image: "busybox".to_owned(),
@@ -224,7 +230,12 @@ impl Cluster {
             let is_member = membership(world, host, now) == Some((swarm, id.clone()));
             let data = is_member.then(|| {
                 plant(world, host, now);
-                data_of(world, host)
+                let mut data = data_of(world, host);
+                data.retain(|one| match one {
+                    Data::Volume(name, _) => !storage.is_expendable(world, host, name),
+                    Data::Container => true,
+                });
+                data
             });
             let could_restart = restart::check(world, host).is_ok();
             let node = Node {

@@ -9,6 +9,7 @@ mod blame;
 mod convergence;
 mod inventory;
 mod layout;
+mod leftovers;
 mod replicas;
 mod restart;
 mod series;
@@ -32,6 +33,7 @@ use self::blame::Blame;
 use self::convergence::NextPlan;
 use self::inventory::Inventory;
 use self::layout::Layout;
+use self::leftovers::Leftovers;
 use self::series::Series;
 pub use self::serving::{NEEDS, SERVES, stable_replicas};
 use self::steps::Steps;
@@ -54,7 +56,7 @@ pub enum Invariant {
     /// A drain stops a workload's last ready replica only if the plan announces it. After a successful
     /// run, every workload has recovered, unless the plan says that it will not.
     Workloads,
-    /// No service starts away from its local data, and a successful run leaves no service pinned.
+    /// No service starts away from its local data, and a successful run leaves nothing of its pins.
     Storage,
     /// An engine that could restart before the run can restart after it, and gets new settings only in its turn.
     Restart,
@@ -90,6 +92,7 @@ struct State {
     steps: Steps,
     workloads: Workloads,
     storage: Storage,
+    leftovers: Leftovers,
     /// Captured at the first step, so that a run without steps has no overhead.
     cluster: Option<(Inventory, Availability)>,
     ending: Option<Ending>,
@@ -127,6 +130,7 @@ impl Judge {
             steps: Steps::default(),
             workloads: self.fleet.world(|world| Workloads::of(world, run)),
             storage: Storage::of(run),
+            leftovers: Leftovers::of(run),
             cluster: None,
             ending: None,
             violations: Violations::default(),
@@ -148,9 +152,11 @@ impl Judge {
             availability.follow(world, layout, steps, violations);
             availability.check_returned(world, is_done, violations);
             state.workloads.check_outages(world, violations);
-            state.storage.check_moves(world, layout, steps, violations);
+            state.storage.check(world, layout, steps, violations);
+            if is_done && !state.storage.is_recovery {
+                state.leftovers.check(world, layout, now, violations);
+            }
             if is_done {
-                state.storage.check_unpinned(world, layout, now, violations);
                 state.workloads.check_returned(world, now, violations);
             }
             inventory.check(world, steps, violations);
@@ -182,7 +188,8 @@ impl State {
             let (_, availability) = self.cluster.get_or_insert_with(|| {
                 self.workloads.start(world, now);
                 self.storage.start(world);
-                let inventory = Inventory::take(world, &self.layout, now);
+                self.leftovers.start(world);
+                let inventory = Inventory::take(world, &self.layout, &self.storage, now);
                 let availability = Availability::of(world, &self.layout, &inventory, &self.job);
                 (inventory, availability)
             });

@@ -383,3 +383,74 @@ fn neither_a_clean_exit_nor_a_warning_excuses_a_workload_that_serves_clients() {
         ]
     );
 }
+
+/// Creates `db` on w1 with a volume, and without a constraint.
+const DATABASE: &str = "docker service create --quiet --name db --constraint node.hostname==w1 \
+    --mount type=volume,src=data,dst=/data --update-order start-first nginx && \
+    docker service update --constraint-rm node.hostname==w1 db";
+
+/// Returns only the violations of the storage rule.
+fn judge_storage(ending: Ending, play: impl AsyncFnOnce(&Run)) -> Vec<String> {
+    let mut found = judge_kind(Kind::Debian13, 4, ending, play);
+    found.retain(|one| one.starts_with("storage: "));
+    found
+}
+
+#[test]
+fn failed_run_excuses_a_move_only_to_a_host_that_had_the_volume() {
+    for (before, count) in [("true", 1), ("docker volume create data", 0)] {
+        let found = judge_storage(Ending::Failed, async |run| {
+            run.exec("m1", DATABASE).await;
+            for host in ["m1", "m2", "m3"] {
+                run.exec(host, before).await;
+            }
+            run.step(
+                "m1",
+                "docker node update --availability drain w1 && sleep 30",
+            )
+            .await;
+            let failure =
+                json!({"message": "", "id": "local-volume", "causes": [], "unreachable": false});
+            run.emit(json!({"event": "failed", "failure": failure}));
+        });
+
+        assert_eq!(found.len(), count, "{found:#?}");
+    }
+}
+
+#[test]
+fn detects_an_edit_that_starts_a_second_container_on_a_volume() {
+    let force = r#"docker node update --availability pause m1 && docker node update --availability pause m2 &&
+        docker node update --availability pause m3 &&
+        version=$(docker service inspect --format '{{.Version.Index}}' db) &&
+        docker service inspect --format '{{json .Spec}}' db |
+        sed 's/"ForceUpdate":0/"ForceUpdate":1/; s/"StopGracePeriod":[0-9]*,//' |
+        curl -fsS --unix-socket /var/run/docker.sock --data-binary @- \
+        "http://localhost/services/db/update?version=$version" && sleep 30"#;
+
+    let found = judge_storage(Ending::Failed, async |run| {
+        run.exec("m1", DATABASE).await;
+        run.step("m1", force).await;
+    });
+
+    assert_eq!(
+        found,
+        ["storage: an edit made `db` run twice on `data` of w1"]
+    );
+}
+
+#[test]
+fn detects_a_blocker_and_a_pause_after_a_successful_run() {
+    let leave = "docker volume create --label com.mirantis.launchpad.blocker=x --opt device=/absent data && \
+        docker node update --label-add com.mirantis.launchpad.paused-for=x --label-add launchpad.home.db=true w1";
+
+    let found = judge_storage(Ending::Done, async |run| run.step("m1", leave).await);
+
+    assert_eq!(
+        found,
+        [
+            "storage: the run has succeeded, but m1 still has the blocker `data`",
+            "storage: the run has succeeded, but w1 still has the label `com.mirantis.launchpad.paused-for`",
+        ]
+    );
+}

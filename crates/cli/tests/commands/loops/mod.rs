@@ -8,6 +8,7 @@
 //! - `changes`: applies random changes to a healthy or damaged cluster, with or without a fault.
 //! - `repeats`: breaks a workload or interrupts a rollout, and then repeats it, deploys again, or undoes it.
 //! - `dependencies`: rolls out a harmless or a breaking change while clients need their database.
+//! - `data`: maintains the hosts of a service with local data, with a deployment and a kill during a turn.
 //! - `disasters`: damages a cluster, and then does only what the hints of `status` say.
 //! - `roll`: injects one fault into `roll --reboot` with a command. Every third seed only.
 //! - `patch`: injects one fault into `patch`. Every third seed only.
@@ -23,6 +24,7 @@
 mod careless;
 mod changes;
 mod damage;
+mod data;
 mod dependencies;
 mod disasters;
 mod draft;
@@ -118,6 +120,12 @@ fn whatever_is_repeated_no_further_replica_is_lost() {
 #[ignore = "slow"]
 fn whatever_depends_on_a_database_only_bad_changes_stop() {
     dependencies::check_share(&run_trials(dependencies::run));
+}
+
+#[test]
+#[ignore = "slow"]
+fn whatever_happens_during_a_turn_replicas_stay_with_their_data() {
+    run_trials(data::run);
 }
 
 /// Returns the outcomes of all seeds, in any order.

@@ -69,7 +69,11 @@ pub(crate) fn update(
         return Err(not_simulated(world, host, &what));
     }
     let new = changed(stored.spec.clone(), &sent)?;
-    service::update(world, swarm, name, |spec| *spec = new, now)?;
+    let deployed_version = stored.deployed_version;
+    let id = service::update(world, swarm, name, |spec| *spec = new, now)?;
+    if let Some(service) = world.swarm_mut(swarm).services.get_mut(&id) {
+        service.deployed_version = deployed_version;
+    }
     swarm::at(world, swarm, now + REACTION);
     Ok(Response::json(200, &map! { "Warnings": Value::Null }))
 }

@@ -95,6 +95,7 @@ pub fn init(
         outages: Vec::new(),
         interrupted: BTreeMap::new(),
         moves: Vec::new(),
+        starts: Vec::new(),
     };
     swarm::add(&mut state, node, now);
     world.engines.swarms.push(state);

@@ -66,6 +66,7 @@ pub fn force_new_cluster(
         history: Vec::new(),
         outages: Vec::new(),
         moves: Vec::new(),
+        starts: Vec::new(),
         ..world.swarm(own.swarm).clone()
     };
     let copy = world.engines.swarms.len();

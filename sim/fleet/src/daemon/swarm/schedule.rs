@@ -171,6 +171,7 @@ fn create(service: &Service, place: &Place, starts_at: Duration, now: Duration) 
         slot,
         spec: Arc::new(service.spec.clone()),
         spec_version: service.spec_version,
+        follows_api_write: service.spec_version > service.deployed_version,
         is_replaced: false,
         image: service.spec.image.clone(),
         should_run: true,

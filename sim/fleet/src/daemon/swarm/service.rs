@@ -110,6 +110,7 @@ pub fn create(
         id: id.clone(),
         spec,
         spec_version: version,
+        deployed_version: version,
         previous: None,
         created: now,
         updated: now,
@@ -156,6 +157,7 @@ pub fn update(
             std::mem::replace(&mut service.spec_version, version),
         ));
         service.version = version;
+        service.deployed_version = version;
         service.updated = now;
         service.failures.clear();
     }

@@ -61,10 +61,11 @@ pub(crate) fn go_on(world: &mut World, swarm: usize, id: &str, now: Duration) {
 fn start(world: &mut World, swarm: usize, host: HostId, task: &Task, now: Duration) {
     let id = task.container.as_deref().unwrap_or_default();
     // The task fails if its container has been removed in the meantime.
-    if let Err(refusal) = lifecycle::start(world, host, id, now) {
+    if let Err(mut refusal) = lifecycle::start(world, host, id, now) {
+        refusal.message.insert_str(0, "starting container failed: ");
         return fail(world, swarm, &task.id, TaskState::Failed, &refusal, now);
     }
-    world.swarm_mut(swarm).note_start(task, host);
+    world.swarm_mut(swarm).note_start(task, host, now);
     let container = world.engine(host).containers.get(id);
     if container.is_some_and(|one| one.state.health.is_none()) {
         passed_check(world, host, &task.id, now);

@@ -43,6 +43,7 @@ pub(super) fn roll_back(state: &mut Swarm, id: &str, failed_task: Option<String>
     // An automatic rollback leaves no `PreviousSpec`.
     service.previous = failed_task.is_none().then_some(abandoned);
     service.version = version;
+    service.deployed_version = version;
     service.updated = now;
     service.failures.clear();
     // A rollback revives each dead place, even if its last task is clean.

@@ -14,6 +14,8 @@ pub struct Record {
     pub node: String,
     /// The event.
     pub what: SwarmEvent,
+    /// The keys of the node's labels, if the event has set its availability.
+    pub labels: Vec<String>,
 }
 
 /// An event in a swarm.
@@ -56,6 +58,23 @@ pub struct Interruption {
     pub node: String,
     /// The host of that node.
     pub host: HostId,
+}
+
+/// The start of a container of a replicated service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Start {
+    /// The time of the start.
+    pub at: Duration,
+    /// The id of the service.
+    pub service: String,
+    /// The slot.
+    pub slot: u64,
+    /// The host.
+    pub host: HostId,
+    /// Whether another task of the slot runs on that host, and has not been told to stop.
+    pub overlaps: bool,
+    /// Whether the specification of the task was written through the API.
+    pub follows_api_write: bool,
 }
 
 /// A slot whose next container after an [`Interruption`] has started on another host.

@@ -19,7 +19,7 @@ use fake_mke::engine::EngineError;
 
 use super::network::Network;
 use crate::ids::HostId;
-use history::{Interruption, Move, Record, SwarmEvent};
+use history::{Interruption, Move, Record, Start, SwarmEvent};
 use node::{Availability, Node};
 use objects::{Kind, Object, Tokens};
 use service::{Service, Task, TaskState};
@@ -69,6 +69,8 @@ pub struct Swarm {
     pub(crate) interrupted: BTreeMap<(String, u64), Interruption>,
     /// The slots that have then started on another host, in order.
     pub moves: Vec<Move>,
+    /// All starts of replicas, in order.
+    pub starts: Vec<Start>,
 }
 
 /// Settings of a swarm.
@@ -202,8 +204,17 @@ impl Swarm {
 
     /// Appends an event to the history.
     pub(crate) fn note(&mut self, at: Duration, node: &str, what: SwarmEvent) {
+        let labels = match (what, self.nodes.get(node)) {
+            (SwarmEvent::AvailabilitySet(_), Some(node)) => node.labels.keys().cloned().collect(),
+            _ => Vec::new(),
+        };
         let node = node.to_owned();
-        self.history.push(Record { at, node, what });
+        self.history.push(Record {
+            at,
+            node,
+            what,
+            labels,
+        });
     }
 
     /// Records that a command stops a task. Only running tasks of replicated services count.
@@ -225,9 +236,25 @@ impl Swarm {
     }
 
     /// Records that the container of a task has started on a host.
-    pub(crate) fn note_start(&mut self, task: &Task, host: HostId) {
-        if let Some(slot) = task.slot
-            && let Some(from) = self.interrupted.remove(&(task.service.clone(), slot))
+    pub(crate) fn note_start(&mut self, task: &Task, host: HostId, at: Duration) {
+        let Some(slot) = task.slot else {
+            return;
+        };
+        let overlaps = self.tasks.values().any(|other| {
+            (&other.service, other.slot, &other.node) == (&task.service, task.slot, &task.node)
+                && other.is_live()
+                && other.state == TaskState::Running
+                && other.unreported.is_none()
+        });
+        self.starts.push(Start {
+            at,
+            service: task.service.clone(),
+            slot,
+            host,
+            overlaps,
+            follows_api_write: task.follows_api_write,
+        });
+        if let Some(from) = self.interrupted.remove(&(task.service.clone(), slot))
             && from.host != host
         {
             self.moves.push(Move {
@@ -237,6 +264,13 @@ impl Swarm {
                 to: host,
             });
         }
+    }
+
+    /// Returns the hosts on which a command has stopped replicas of a service that have not started since.
+    pub fn interrupted_on(&self, service: &str) -> impl Iterator<Item = HostId> {
+        let all = self.interrupted.iter();
+        all.filter(move |((id, _), _)| id == service)
+            .map(|(_, from)| from.host)
     }
 
     /// Returns how often quorum was lost at or after `since`.

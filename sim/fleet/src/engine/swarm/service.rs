@@ -169,6 +169,8 @@ pub struct Service {
     pub spec: Spec,
     /// The index of the write that stored the specification.
     pub(crate) spec_version: u64,
+    /// The index of the last write that did not come through the API, which only launchpad uses.
+    pub deployed_version: u64,
     /// The specification before the last update, and its version.
     pub(crate) previous: Option<(Box<Spec>, u64)>,
     pub(crate) created: Duration,
@@ -263,6 +265,8 @@ pub struct Task {
     pub spec: Arc<Spec>,
     /// The version of that specification.
     pub(crate) spec_version: u64,
+    /// Whether that version was written through the API.
+    pub(crate) follows_api_write: bool,
     /// Whether its place no longer depends on it, so that its end causes no restart.
     pub(crate) is_replaced: bool,
     /// The image.
