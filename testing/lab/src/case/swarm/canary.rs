@@ -49,7 +49,7 @@ async fn deploy(manager: &Host) -> Result<()> {
         "others() {{ for node in m2 m3; do docker node update --availability $1 $node; done; }}
         docker service rm web || true
         others pause
-        docker service create --quiet --replicas 2 --mount type=bind,src=/srv,dst=/srv {web}
+        docker service create --quiet --replicas 2 --mount type=bind,src=/srv,dst=/srv,ro {web}
         others active"
     );
     manager.sh(&script).await.map(drop)

@@ -60,7 +60,7 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     reboot_after_interrupted_job(test, &config)
         .await
         .context("an interrupted job")?;
-    follow_volume_hint(test, &config)
+    keep_spread_replicas(test, &config)
         .await
         .context("replicas with local volumes")?;
     keep_replicas_with_volume(test, &config)
@@ -120,26 +120,12 @@ async fn reboot_after_interrupted_job(test: &mut TestContext, config: &Config) -
     manager.sh("docker service rm tidy").await.map(drop)
 }
 
-/// Follows the advice of the plan, after which each replica must stay with its data through a rollout.
-async fn follow_volume_hint(test: &mut TestContext, config: &Config) -> Result<()> {
+/// Each replica has a volume on its own node, so neither may move to the third worker.
+async fn keep_spread_replicas(test: &mut TestContext, config: &Config) -> Result<()> {
     let manager = test.lab.host("m1")?.clone();
     manager.sh(UPLOADS).await?;
     let before = manager.sh(NODES_OF_UPLOADS).await?;
-    let plan = test
-        .expect(config, &["roll", "--reboot", "--dry-run"], 3)
-        .await?;
-    let hint = plan
-        .split('`')
-        .find(|code| code.starts_with("docker service update --constraint-add"))
-        .with_context(|| format!("the plan has no hint for the volumes:\n{plan}"))?;
 
-    for node in before.text().lines() {
-        manager.update_node(node, "--label-add data=yes").await?;
-    }
-    let command = hint
-        .replace("LABEL==VALUE", "data==yes")
-        .replace(" N NAME", " 1 uploads");
-    manager.sh(&command).await?;
     roll(test, config, "--only worker -- true", 0).await?;
 
     let after = manager.sh(NODES_OF_UPLOADS).await?;

@@ -89,7 +89,7 @@ async fn deploy(test: &TestContext, flags: &str, script: &str, ready: usize) -> 
     let manager = test.lab.host("m1")?;
     let create = format!(
         "docker service rm web; docker service create --detach --name web --replicas 2 --restart-delay 1s \
-         --constraint node.role==worker --mount type=bind,src=/srv,dst=/srv {flags} mirantis/busybox:1 sh -c '{script}'"
+         --constraint node.role==worker --mount type=bind,src=/srv,dst=/srv,ro {flags} mirantis/busybox:1 sh -c '{script}'"
     );
     manager.sh(&create).await?;
     wait_for(

@@ -26,7 +26,7 @@ timeout 100 sh -c 'until [ $(docker service ps looping | grep -c Failed) -ge 3 ]
 /// Creates a migration and a scheduled service, which complete once a file exists on the manager.
 const ONE_TIME: &str = r#"
 for flags in 'migration --restart-condition on-failure' 'cleanup --restart-delay 24h'; do
-  docker service create --quiet --name $flags --constraint node.role==manager --mount type=bind,src=/srv,dst=/srv \
+  docker service create --quiet --name $flags --constraint node.role==manager --mount type=bind,src=/srv,dst=/srv,ro \
     "$@" 'sleep 1 until -e "/srv/done"'
 done
 "#;
