@@ -30,7 +30,7 @@ start_stand_in() {
 stop() {
     trap '' TERM
     echo stopping >>/data/history
-    sleep 13
+    sleep "${STOP_SECONDS:-13}"
     if [ -d $bin ]; then
         kill -INT "$server"
         wait "$server"

@@ -25,6 +25,16 @@ pub(crate) struct Fault {
 
 const REPLACE_REPLICAS: &str = "docker service update --detach --force --update-parallelism 0 web";
 
+const FORGET_HOMES: &str = "docker node update --label-rm launchpad.home.site_db w1 &&
+    docker node update --label-rm com.mirantis.launchpad.homes m1";
+
+const LEAVE_BLOCKER: &str =
+    "docker volume create -o type=none -o o=bind -o device=/run/launchpad/data-is-on-w1 site_data";
+
+const LOSE_TARGET: &str = "docker service update --detach --label-add edited=yes site_db";
+
+const LEAVE_PAUSE: &str = "docker node update --availability pause w2";
+
 pub(crate) const FAULTS: &[Fault] = &[
     Fault {
         name: "plan-changes-a-host",
@@ -798,6 +808,46 @@ END
             let script = "docker service update --detach --label-add com.mirantis.launchpad.pin=x site_reports";
             Box::pin(on(lab, "m1", script))
         },
+    },
+    Fault {
+        name: "home-forgotten",
+        case: "hard/state-homes",
+        moment: "moved",
+        about: "the swarm forgets where the data is",
+        sign: "the home of the database",
+        plant: |lab| Box::pin(on(lab, "m1", FORGET_HOMES)),
+    },
+    Fault {
+        name: "rollback-target-lost",
+        case: "hard/state-constraint",
+        moment: "before-judging",
+        about: "an edit replaces the rollback target",
+        sign: "the rollback target",
+        plant: |lab| Box::pin(on(lab, "m1", LOSE_TARGET)),
+    },
+    Fault {
+        name: "blocker-left",
+        case: "hard/state-pins",
+        moment: "before-judging",
+        about: "a blocker outlives the run",
+        sign: "the hosts with the volume",
+        plant: |lab| Box::pin(on(lab, "w2", LEAVE_BLOCKER)),
+    },
+    Fault {
+        name: "pause-left",
+        case: "hard/state-pins-26",
+        moment: "before-judging",
+        about: "another node stays paused",
+        sign: "the nodes and their labels",
+        plant: |lab| Box::pin(on(lab, "m1", LEAVE_PAUSE)),
+    },
+    Fault {
+        name: "blocker-left-current",
+        case: "hard/state-pins-current",
+        moment: "before-judging",
+        about: "a blocker outlives the run",
+        sign: "the hosts with the volume",
+        plant: |lab| Box::pin(on(lab, "w2", LEAVE_BLOCKER)),
     },
     Fault {
         name: "database-killed",

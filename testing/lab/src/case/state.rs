@@ -3,6 +3,8 @@
 pub(super) mod container_start;
 pub(super) mod copies;
 pub(super) mod disaster;
+pub(super) mod homes;
+pub(super) mod pins;
 pub(super) mod site;
 
 use std::time::Duration;
@@ -36,6 +38,7 @@ pub(crate) async fn swarm(test: &mut TestContext) -> Result<()> {
 
     let config = config.with_host(&site.home, "mcrConfig", json!({ "debug": true }));
     kill_while_stopping(test, &mut site, &config).await?;
+    site.may_be_forced = true;
     // The repetition returns the node before it drains it again, and the database may start in between.
     let starts = site
         .home
@@ -68,6 +71,8 @@ pub(crate) async fn deployment(test: &mut TestContext) -> Result<()> {
         .await
         .context("after a harmless deployment")?;
 
+    // A node that already has the volume gets no blocker.
+    site.manager.sh("docker volume create site_data").await?;
     // The client pauses, because nothing can save the rows that an empty database acknowledges.
     let roll = hold_turn(test, &mut site, &config).await?;
     site.deploy_stack().await?;
@@ -78,6 +83,8 @@ pub(crate) async fn deployment(test: &mut TestContext) -> Result<()> {
     let error = format!("has run on {stray}, but its data is on {home} [local-volume]");
     test.check_contains(&text, &error);
     test.expect(&config, &["apply"], 0).await?;
+    let volumes = hosts_where(test, &format!("test -s {DATA}/history")).await?;
+    test.check_equal("the hosts that have kept their volume", &*volumes, "m1 w1");
     site.check_returned(test, 2)
         .await
         .context("after a task has run elsewhere")
@@ -155,16 +162,8 @@ async fn kill_while_stopping(
 
 /// Starts a roll, and returns while its command runs on the database's node.
 async fn hold_turn(test: &TestContext, site: &mut Site, config: &Config) -> Result<Running> {
-    let words = [
-        "roll",
-        "--yes",
-        "--only=worker",
-        "--sudo",
-        "--",
-        "sh",
-        "-c",
-        HOLD,
-    ];
+    let only = format!("--only={}", site.home.ip);
+    let words = ["roll", "--yes", &only, "--sudo", "--", "sh", "-c", HOLD];
     let mut roll = test.start(config, &words)?;
     let held = roll.until(wait_for(&site.home, "sleep 0.2; test -e /srv/held"));
     site.writer.during(held).await?;

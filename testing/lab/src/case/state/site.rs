@@ -4,9 +4,10 @@
 //! restart policy. A web service has two replicas.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
@@ -16,7 +17,17 @@ use crate::lab::{Config, Host};
 
 const STACK: &str = include_str!("../../../files/site/stack.yaml");
 
-const DATABASE: &str = "site_db";
+pub(super) const DATABASE: &str = "site_db";
+
+/// Deploys as a CI job does. The arguments are the registry token and a second stack file.
+/// The registry ignores credentials, but the swarm stores them.
+const DEPLOY: &str = r#"set -e
+export DOCKER_CONFIG=/run/ci
+mkdir -p $DOCKER_CONFIG
+printf '{"auths": {"https://index.docker.io/v1/": {"auth": "%s"}}}' "$(printf "ci:$1" | base64)" \
+    >$DOCKER_CONFIG/config.json
+printf %s "$2" >$DOCKER_CONFIG/changes.yaml
+docker stack deploy --with-registry-auth -c - -c $DOCKER_CONFIG/changes.yaml site"#;
 
 /// The directory of the database's volume on a host.
 pub(super) const DATA: &str = "/var/lib/docker/volumes/site_data/_data";
@@ -27,9 +38,17 @@ const CONTAINER: &str = r#"docker run --detach --name tool busybox:1 \
 /// Succeeds if the services of the stack have their replica.
 const STACK_RUNS: &str = "sleep 0.5; [ $(docker service ls | grep -c ' site_.* 1/1 ') = 2 ]";
 
-/// Prints the keys of the labels of all nodes, and their availability.
-const NODES: &str = "docker node inspect $(docker node ls -q) --format \
-    '{{.Description.Hostname}} {{.Spec.Availability}}{{range $key, $_ := .Spec.Labels}} {{$key}}{{end}}' | sort";
+/// Prints the availability of all nodes, and the keys of their labels. Homes are left out, because they outlive a run.
+const NODES: &str = r"docker node inspect $(docker node ls -q) --format \
+    '{{.Description.Hostname}} {{.Spec.Availability}}{{range $key, $_ := .Spec.Labels}} {{$key}}{{end}}' |
+    sed -E 's/ (launchpad\.home\.[^ ]+|com\.mirantis\.launchpad\.homes)//g' | sort";
+
+/// Prints the nodes that are labelled as the database's home.
+const HOMES: &str = "docker node ls --filter node.label=launchpad.home.site_db=true \
+    --format '{{.Hostname}}' | xargs";
+
+/// Prints the id of the database's current task.
+const TASK: &str = "docker service ps site_db --quiet --no-trunc --filter desired-state=running";
 
 /// Succeeds if the container start test has left its image or its container.
 pub(super) const LEFTOVERS: &str =
@@ -41,6 +60,11 @@ pub(crate) struct Site {
     pub(super) home: Host,
     pub(super) manager: Host,
     pub(crate) writer: Writer,
+    /// What the next deployment adds to the database's entry in the stack file.
+    pub(super) changes: Value,
+    /// Whether launchpad may have replaced a task in place, which increments `ForceUpdate`.
+    pub(super) may_be_forced: bool,
+    token: u32,
     specs: BTreeMap<String, Value>,
     nodes: String,
 }
@@ -48,12 +72,25 @@ pub(crate) struct Site {
 impl Site {
     /// Deploys the site with its data on `home`. If the test case has its own service `web`, that one stays.
     pub(crate) async fn deploy(test: &TestContext, database: Database, home: &str) -> Result<Self> {
+        Self::deploy_with(test, database, home, json!({})).await
+    }
+
+    /// Like [`Self::deploy`], with `changes` to the database's entry in the stack file.
+    pub(super) async fn deploy_with(
+        test: &TestContext,
+        database: Database,
+        home: &str,
+        changes: Value,
+    ) -> Result<Self> {
         database.publish(&test.lab).await?;
         let mut site = Self {
             database,
             home: test.lab.host(home)?.clone(),
             manager: test.lab.host("m1")?.clone(),
             writer: Writer::new(database, &test.lab.hosts),
+            changes,
+            may_be_forced: false,
+            token: 0,
             specs: BTreeMap::new(),
             nodes: String::new(),
         };
@@ -74,7 +111,7 @@ impl Site {
         site.manager.sh(&create).await?;
         site.writer.wait_ready().await?;
 
-        site.specs = site.read_specs().await?;
+        site.accept_specs().await?;
         site.nodes = site.manager.sh(NODES).await?.stdout;
         Ok(site)
     }
@@ -82,10 +119,63 @@ impl Site {
     /// Runs `docker stack deploy`, which writes the original specs.
     pub(super) async fn deploy_stack(&self) -> Result<()> {
         let image = format!("DATABASE={}", self.database.image());
-        let deploy = [
-            "env", &image, "docker", "stack", "deploy", "-c", "-", "site",
-        ];
+        let token = self.token.to_string();
+        let changes = json!({ "version": "3.8", "services": { "db": self.changes } }).to_string();
+        let deploy = ["env", &image, "sh", "-c", DEPLOY, "sh", &token, &changes];
         self.manager.exec(deploy).input(STACK).run().await.map(drop)
+    }
+
+    /// Deploys a new release of the database, and returns the name of its node.
+    pub(super) async fn deploy_release(&mut self, release: u32) -> Result<String> {
+        self.changes["environment"]["RELEASE"] = json!(release.to_string());
+        let old = self.manager.sh(TASK).await?;
+        self.deploy_stack().await?;
+        self.wait_for_other_task(old.text()).await
+    }
+
+    /// Waits until the database runs with another task than `old`, and returns the name of its node.
+    pub(super) async fn wait_for_other_task(&self, old: &str) -> Result<String> {
+        let running = format!(
+            "docker service ps {DATABASE} --no-trunc --filter desired-state=running \
+             --format '{{{{.Node}}}} {{{{.ID}}}} {{{{.CurrentState}}}}' | grep -v {old} | grep ' Running '"
+        );
+        wait_for(&self.manager, &format!("sleep 0.3; {running}")).await?;
+        let node = format!("{running} | cut -d ' ' -f 1");
+        Ok(self.manager.sh(&node).await?.text().to_owned())
+    }
+
+    /// Returns the id of the database's current task.
+    pub(super) async fn task(&self) -> Result<String> {
+        Ok(self.manager.sh(TASK).await?.text().to_owned())
+    }
+
+    /// Deploys the stack while the database's node is drained, and waits until a blocker has stopped its task.
+    pub(crate) async fn deploy_into_blocker(&self) -> Result<()> {
+        self.deploy_stack().await?;
+        let failed = format!(
+            "sleep 0.3; docker service ps --no-trunc {DATABASE} | grep /run/launchpad/data-is-on-{}",
+            self.home.name
+        );
+        let failed = wait_for(&self.manager, &failed).await;
+        failed.context("no task of the database has failed on a blocker")
+    }
+
+    /// Deploys the same stack with a new registry token, which must not replace the database's task.
+    pub(crate) async fn check_new_token(&mut self, test: &mut TestContext) -> Result<()> {
+        let before = self.task().await?;
+        self.token += 1;
+        self.deploy_stack().await?;
+        // The swarm does not report that it has kept a task. It replaces one within a second.
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        let after = self.task().await?;
+        test.check_equal("the database's task after a new token", after, before);
+        Ok(())
+    }
+
+    /// Makes the present specs those that the judge expects.
+    pub(super) async fn accept_specs(&mut self) -> Result<()> {
+        self.specs = self.read_specs().await?;
+        Ok(())
     }
 
     /// Sets the availability of all nodes but the one with the data.
@@ -113,19 +203,19 @@ impl Site {
     /// Checks that the site has got everything back, and that the database has stopped `stops` times in all.
     pub(crate) async fn check(&mut self, test: &mut TestContext, stops: usize) -> Result<()> {
         test.moment("before-judging").await?;
-        self.check_returned(test, stops).await?;
+        self.check_blocked(test, stops).await?;
+        self.check_never_left(test, DATABASE).await?;
+        self.check_never_left(test, "site_reports").await
+    }
 
-        let home = self.home.name.to_string();
-        let volumes = hosts_where(test, &format!("test -d {DATA}")).await?;
-        test.check_equal("the hosts with the volume", &volumes, &home);
-        for service in [DATABASE, "site_reports"] {
-            let list =
-                format!("docker service ps {service} --format '{{{{.Node}}}}' | sort -u | xargs");
-            let nodes = self.manager.sh(&list).await?;
-            let what = format!("the nodes that were given a task of `{service}`");
-            test.check_equal(&what, nodes.text(), &home);
-        }
-        Ok(())
+    /// Like [`Self::check`], but allows that other nodes were given tasks that could not start.
+    pub(crate) async fn check_blocked(
+        &mut self,
+        test: &mut TestContext,
+        stops: usize,
+    ) -> Result<()> {
+        self.check_returned(test, stops).await?;
+        self.check_volume(test).await
     }
 
     /// Like [`Self::check`], but allows that tasks have run on other nodes meanwhile.
@@ -141,8 +231,9 @@ impl Site {
         let state = self.home.sh(state).await?;
         test.check_equal("the container `tool`", state.text(), "running");
         self.check_specs(test).await?;
-        let nodes = self.manager.sh(NODES).await?.stdout;
-        test.check_equal("the nodes and their labels", &nodes, &self.nodes);
+        self.check_task_spec(test).await?;
+        self.check_nodes(test).await?;
+        self.check_home(test, &self.home.name.to_string()).await?;
         let littered = hosts_where(test, LEFTOVERS).await?;
         test.check_equal("the hosts with leftovers of the start test", &*littered, "");
         Ok(())
@@ -150,12 +241,65 @@ impl Site {
 
     /// Checks the site on new hosts, which have the old names. No row was written after the dump.
     pub(super) async fn check_restored(&mut self, test: &mut TestContext) -> Result<()> {
-        let volumes = hosts_where(test, &format!("test -d {DATA}")).await?;
-        let home = self.home.name.to_string();
-        test.check_equal("the hosts with the volume", &volumes, &home);
+        self.check_volume(test).await?;
         self.check_replicas(test).await?;
         self.check_rows(test).await?;
         self.check_specs(test).await
+    }
+
+    /// Checks that no other host has the database's volume. A blocker has the same name.
+    pub(super) async fn check_volume(&self, test: &mut TestContext) -> Result<()> {
+        let volumes = hosts_where(test, &format!("test -d {DATA}")).await?;
+        test.check_equal(
+            "the hosts with the volume",
+            volumes,
+            self.home.name.to_string(),
+        );
+        Ok(())
+    }
+
+    /// Checks that all past tasks of `service` were given to the node with the data.
+    pub(super) async fn check_never_left(
+        &self,
+        test: &mut TestContext,
+        service: &str,
+    ) -> Result<()> {
+        let list =
+            format!("docker service ps {service} --format '{{{{.Node}}}}' | sort -u | xargs");
+        let nodes = self.manager.sh(&list).await?;
+        let what = format!("the nodes that were given a task of `{service}`");
+        test.check_equal(&what, nodes.text(), &self.home.name.to_string());
+        Ok(())
+    }
+
+    /// Checks which node has the label of the database's home.
+    pub(super) async fn check_home(&self, test: &mut TestContext, wanted: &str) -> Result<()> {
+        let homes = self.manager.sh(HOMES).await?;
+        test.check_equal("the home of the database", homes.text(), wanted);
+        Ok(())
+    }
+
+    /// Checks that the nodes have their original availability and labels.
+    pub(super) async fn check_nodes(&self, test: &mut TestContext) -> Result<()> {
+        let nodes = self.manager.sh(NODES).await?.stdout;
+        test.check_equal("the nodes and their labels", &nodes, &self.nodes);
+        Ok(())
+    }
+
+    /// A task that still has the pin in its own spec is replaced by the next deployment with a new token.
+    async fn check_task_spec(&self, test: &mut TestContext) -> Result<()> {
+        let task = api(
+            &self.manager,
+            &format!("GET /tasks/{}", self.task().await?),
+            "",
+        )
+        .await?;
+        test.check_equal(
+            "the constraints of the database's task",
+            &task["Spec"]["Placement"]["Constraints"],
+            &self.specs[DATABASE]["TaskTemplate"]["Placement"]["Constraints"],
+        );
+        Ok(())
     }
 
     async fn check_replicas(&self, test: &mut TestContext) -> Result<()> {
@@ -168,8 +312,12 @@ impl Site {
     }
 
     async fn check_specs(&self, test: &mut TestContext) -> Result<()> {
-        for (name, spec) in self.read_specs().await? {
+        for (name, mut spec) in self.read_specs().await? {
             let original = self.specs.get(&name).unwrap_or(&Value::Null);
+            if self.may_be_forced {
+                spec["TaskTemplate"]["ForceUpdate"] =
+                    original["TaskTemplate"]["ForceUpdate"].clone();
+            }
             test.check(spec == *original, || {
                 format!("the spec of `{name}` has changed:\nfrom {original}\nto   {spec}")
             });
@@ -177,7 +325,7 @@ impl Site {
         Ok(())
     }
 
-    async fn check_rows(&mut self, test: &mut TestContext) -> Result<()> {
+    pub(super) async fn check_rows(&mut self, test: &mut TestContext) -> Result<()> {
         self.writer.wait_ready().await?;
         let lost = self.writer.count_lost(&test.lab.hosts, DATABASE).await?;
         let rows = self.writer.acknowledged();

@@ -26,7 +26,7 @@ const PATCH: &[&str] = &["patch", "--yes"];
 
 const END: Duration = Duration::from_secs(60);
 
-/// Ordinary updates and a new engine setting, on a plain swarm that has state.
+/// Ordinary updates, a new engine setting and deployments, on a plain swarm that has state.
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let config = test.lab.swarm_config();
     set_up(test, &config).await?;
@@ -42,7 +42,31 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
 
     let patched = site.writer.during(kernel(test, &config)).await;
     patched.context("a kernel")?;
-    site.check(test, 2).await.context("after a kernel")
+    site.check(test, 2).await.context("after a kernel")?;
+
+    let deployed = deployment(test, &config, &mut site).await;
+    deployed.context("a deployment during the turn")
+}
+
+/// Deploys the stack while the database's host installs an update, and again with a new token after the run.
+async fn deployment(test: &mut TestContext, config: &Config, site: &mut Site) -> Result<()> {
+    offer(&test.lab, "slow-when-drained").await?;
+    let home = test.lab.host("w1")?.clone();
+    home.sh("touch /srv/hold").await?;
+
+    let mut patch = test.start(config, PATCH)?;
+    let installing = patch.until(wait_for(&home, "sleep 0.2; test -e /srv/installing"));
+    site.writer.during(installing).await?;
+    site.deploy_into_blocker().await?;
+    home.sh("rm /srv/hold").await?;
+    let run = site.writer.during(patch.finish(DEADLINE)).await?;
+
+    let text = run.expect(1)?.text();
+    test.check_contains(&text, "deployment");
+    test.check_contains(&text, "local-volume");
+    hosts::check_versions(test, "wireguard-lab", &["1.1"; 3]).await?;
+    site.check_new_token(test).await?;
+    site.check_blocked(test, 3).await
 }
 
 /// Everything that can go wrong, on a plain swarm of Debian 13.
@@ -106,7 +130,7 @@ async fn set_up(test: &mut TestContext, config: &Config) -> Result<()> {
     let web = web("test ! -e /srv/broken");
     let create = format!(
         "docker service create --quiet --replicas 2 --constraint node.role==worker \
-         --mount type=bind,src=/srv,dst=/srv {web}"
+         --mount type=bind,src=/srv,dst=/srv,ro {web}"
     );
     test.lab.host("m1")?.sh(&create).await?;
     test.moment("deployed").await
