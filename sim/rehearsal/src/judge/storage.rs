@@ -54,7 +54,7 @@ impl Storage {
         Self {
             earlier: Vec::new(),
             services: BTreeMap::new(),
-            disposable: Vec::new(),
+            disposable: run.config.data.disposable.clone(),
             allows_moves: skipped.any(|id| id == CheckId::LocalVolume.as_str()),
             has_reported: false,
             is_recovery: matches!(run.inputs.job, Job::Restore(_) | Job::Recover { .. }),
