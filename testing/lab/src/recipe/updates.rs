@@ -61,7 +61,6 @@ const PACKAGES: &[[&str; 5]] = &[
     ["corrected", "wireguard-lab", "1.1", "", ":"],
     ["busy", "unrelated", "1.0", "", SLOW],
     ["slow", "intel-microcode", "1.2", "", SLOW],
-    ["slow-when-drained", "wireguard-lab", "1.1", "", SLOW],
     ["breaking", "wireguard-lab", "1.2", "", "touch /srv/broken"],
 ];
 

@@ -129,7 +129,8 @@ async fn check_pauses(test: &mut TestContext, site: &Site, since: Timestamp) -> 
 
 async fn deployment(test: &mut TestContext, config: &Config, site: &mut Site) -> Result<()> {
     let roll = hold_turn(test, site, config).await?;
-    site.deploy_into_blocker().await?;
+    let deployment = site.deploy_into_blocker();
+    site.writer.during(deployment).await?;
     site.home.sh("rm /srv/held").await?;
     let run = site.writer.during(roll.finish(DEADLINE)).await?;
 

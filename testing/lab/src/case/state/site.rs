@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::case::TestContext;
 use crate::case::interrupted::wait_for;
 use crate::case::swarm::serving::web;
+use crate::command::Cmd;
 use crate::lab::database::{Database, Writer};
 use crate::lab::{Config, Host};
 
@@ -118,11 +119,15 @@ impl Site {
 
     /// Runs `docker stack deploy`, which writes the original specs.
     pub(super) async fn deploy_stack(&self) -> Result<()> {
+        self.deployment().run().await.map(drop)
+    }
+
+    fn deployment(&self) -> Cmd {
         let image = format!("DATABASE={}", self.database.image());
         let token = self.token.to_string();
         let changes = json!({ "version": "3.8", "services": { "db": self.changes } }).to_string();
         let deploy = ["env", &image, "sh", "-c", DEPLOY, "sh", &token, &changes];
-        self.manager.exec(deploy).input(STACK).run().await.map(drop)
+        self.manager.exec(deploy).input(STACK)
     }
 
     /// Deploys a new release of the database, and returns the name of its node.
@@ -150,14 +155,19 @@ impl Site {
     }
 
     /// Deploys the stack while the database's node is drained, and waits until a blocker has stopped its task.
-    pub(crate) async fn deploy_into_blocker(&self) -> Result<()> {
-        self.deploy_stack().await?;
+    ///
+    /// The future does not borrow the site, so that the client can write meanwhile.
+    pub(crate) fn deploy_into_blocker(&self) -> impl Future<Output = Result<()>> + use<> {
+        let (deployment, manager) = (self.deployment(), self.manager.clone());
         let failed = format!(
             "sleep 0.3; docker service ps --no-trunc {DATABASE} | grep /run/launchpad/data-is-on-{}",
             self.home.name
         );
-        let failed = wait_for(&self.manager, &failed).await;
-        failed.context("no task of the database has failed on a blocker")
+        async move {
+            deployment.run().await?;
+            let failed = wait_for(&manager, &failed).await;
+            failed.context("no task of the database has failed on a blocker")
+        }
     }
 
     /// Deploys the same stack with a new registry token, which must not replace the database's task.

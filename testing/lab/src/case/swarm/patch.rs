@@ -26,6 +26,20 @@ const PATCH: &[&str] = &["patch", "--yes"];
 
 const END: Duration = Duration::from_secs(60);
 
+/// Keeps the engine from starting at the next boot, until `/srv/hold` is removed.
+const HOLD_BOOT: &str = r#"set -e
+touch /srv/hold
+cat >/etc/systemd/system/hold.service <<END
+[Unit]
+Before=docker.service
+[Service]
+Type=oneshot
+ExecStart=sh -c "touch /run/held; while [ -e /srv/hold ]; do sleep 0.1; done"
+[Install]
+WantedBy=multi-user.target
+END
+systemctl enable --quiet hold.service"#;
+
 /// Ordinary updates, a new engine setting and deployments, on a plain swarm that has state.
 pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     let config = test.lab.swarm_config();
@@ -40,33 +54,40 @@ pub(crate) async fn run(test: &mut TestContext) -> Result<()> {
     site.writer.during(apply).await.context("a new setting")?;
     site.check(test, 1).await.context("after a new setting")?;
 
-    let patched = site.writer.during(kernel(test, &config)).await;
-    patched.context("a kernel")?;
-    site.check(test, 2).await.context("after a kernel")?;
-
-    let deployed = deployment(test, &config, &mut site).await;
-    deployed.context("a deployment during the turn")
+    let patched = kernel_and_deployment(test, &config, &mut site).await;
+    patched.context("a kernel, with a deployment during the turn")?;
+    site.check_new_token(test).await?;
+    site.check_blocked(test, 2).await.context("after a kernel")
 }
 
-/// Deploys the stack while the database's host installs an update, and again with a new token after the run.
-async fn deployment(test: &mut TestContext, config: &Config, site: &mut Site) -> Result<()> {
-    offer(&test.lab, "slow-when-drained").await?;
+/// Deploys the stack while the database's host boots. The run patches all hosts, but fails because of the deployment.
+async fn kernel_and_deployment(
+    test: &mut TestContext,
+    config: &Config,
+    site: &mut Site,
+) -> Result<()> {
     let home = test.lab.host("w1")?.clone();
-    home.sh("touch /srv/hold").await?;
+    home.sh(HOLD_BOOT).await?;
+    let deployment = site.deploy_into_blocker();
+    // A wait on the host itself would end with its reboot.
+    let held = async {
+        while !home.exec(["test", "-e", "/run/held"]).succeeds().await {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    let deploy = async {
+        let held = tokio::time::timeout(DEADLINE, held).await;
+        held.context("the database's host has not rebooted")?;
+        deployment.await?;
+        home.sh("rm /srv/hold").await
+    };
 
-    let mut patch = test.start(config, PATCH)?;
-    let installing = patch.until(wait_for(&home, "sleep 0.2; test -e /srv/installing"));
-    site.writer.during(installing).await?;
-    site.deploy_into_blocker().await?;
-    home.sh("rm /srv/hold").await?;
-    let run = site.writer.during(patch.finish(DEADLINE)).await?;
+    let both = async { tokio::try_join!(kernel(test, config, 1), deploy) };
+    let (text, _) = site.writer.during(both).await?;
 
-    let text = run.expect(1)?.text();
     test.check_contains(&text, "deployment");
     test.check_contains(&text, "local-volume");
-    hosts::check_versions(test, "wireguard-lab", &["1.1"; 3]).await?;
-    site.check_new_token(test).await?;
-    site.check_blocked(test, 3).await
+    Ok(())
 }
 
 /// Everything that can go wrong, on a plain swarm of Debian 13.
@@ -113,7 +134,7 @@ pub(crate) async fn run_mixed(test: &mut TestContext) -> Result<()> {
     library(test, &config).await.context("a library")?;
     loaded(test, &config).await.context("a library in use")?;
     refusals(test, &config).await.context("bad repositories")?;
-    kernel(test, &config).await.context("a kernel")?;
+    kernel(test, &config, 0).await.context("a kernel")?;
     failed_script(test, &config)
         .await
         .context("a failed script")?;
@@ -231,11 +252,12 @@ async fn old_kernel(test: &mut TestContext, config: &Config) -> Result<()> {
     worker.sh(&format!("rm {IMAGE}")).await.map(drop)
 }
 
-async fn kernel(test: &mut TestContext, config: &Config) -> Result<()> {
+/// Returns the output of the run, which must exit with `status`.
+async fn kernel(test: &mut TestContext, config: &Config, status: i32) -> Result<String> {
     offer(&test.lab, "kernel").await?;
     let before = Snapshot::take(test).await?;
 
-    let text = while_serving(test, config, PATCH, 0).await?;
+    let text = while_serving(test, config, PATCH, status).await?;
 
     before.check_reboots(test, &[1; 3]).await?;
     hosts::check_versions(test, "linux-image-99", &["1.0"; 3]).await?;
@@ -247,7 +269,8 @@ async fn kernel(test: &mut TestContext, config: &Config) -> Result<()> {
     let before = Snapshot::take(test).await?;
     test.expect(config, &["patch", "--dry-run"], 0).await?;
     test.expect(config, PATCH, 0).await?;
-    before.check_undisturbed(test).await
+    before.check_undisturbed(test).await?;
+    Ok(text)
 }
 
 /// Each fault is on a worker, and must stop the run before it changes the manager.
