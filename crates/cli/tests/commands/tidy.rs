@@ -162,6 +162,7 @@ fn modules_use_only_lower_layers() {
         assert_layered(&format!("{name}/src/lib.rs"), "crate::");
     }
     assert_layered("crates/product/src/workloads/mod.rs", "crate::workloads::");
+    assert_layered("crates/product/src/data/mod.rs", "crate::data::");
     assert_layered("crates/product/src/workloads/decide/mod.rs", "crate::");
     assert_layered("crates/product/src/workloads/wait/mod.rs", "crate::");
 }

@@ -14,7 +14,7 @@ use crate::baseline;
 use crate::check_id::CheckId;
 use crate::commands::route;
 use crate::commands::switches;
-use crate::data::{move_service, pins, upkeep};
+use crate::data::{inventory, move_service, pins, upkeep};
 use crate::diagnosis;
 use crate::discovery::{emit_versions, gather, read_membership};
 use crate::engine;
@@ -92,6 +92,7 @@ impl Domain for ClusterDomain {
         withheld::reset(&cx.run);
         new_nodes::note(hosts);
         Box::pin(baseline::examine(cx, hosts)).await;
+        inventory::note_hosts(hosts);
         move_service::examine(cx, hosts).await;
     }
 

@@ -166,6 +166,10 @@ pub(crate) async fn start(
             place(cx, hosts, &found, names, node).await?;
         } else {
             move_pin(cx, leader, names, None).await?;
+            let manager = cx.run.manager(leader)?;
+            for edit in [StoredService::restore_updates, StoredService::unlabel] {
+                edit::apply(cx, leader, &manager, names, &edit).await?;
+            }
         }
     }
     Ok(())

@@ -36,6 +36,9 @@ pub(super) struct Entry {
     /// The id and the host name of the node.
     pub(super) node: String,
     pub(super) host: String,
+    /// The short id of the service. Empty if it did not exist yet.
+    #[serde(default)]
+    pub(super) service: String,
     /// The names of volumes, and paths. Empty if the service did not exist yet.
     pub(super) storage: Vec<String>,
     /// Whether the service had left this node before it had a home, so that two nodes may have its data.
@@ -129,11 +132,6 @@ impl Homes {
 
     pub(super) fn entries(&self) -> &BTreeMap<String, Entry> {
         &self.register
-    }
-
-    /// Returns the names of the services that have a label or an entry.
-    pub(super) fn services(&self) -> BTreeSet<&String> {
-        self.labelled.keys().chain(self.register.keys()).collect()
     }
 
     pub(super) fn set(&mut self, service: &str, entry: Entry) {

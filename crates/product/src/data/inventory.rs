@@ -107,30 +107,35 @@ impl Questions {
     }
 }
 
+/// Remembers the hosts that can be asked, for steps that get only the facts of their own.
+pub(crate) fn note_hosts(hosts: &Hosts) {
+    let known = hosts.run.cache::<Sites>();
+    let mut sites = lock(&known.0);
+    for (host, facts) in hosts.facts().filter(|(_, facts)| facts.engine_runs()) {
+        if let Some(node) = facts.node_id()
+            && !sites.contains_key(node)
+        {
+            let site = Site {
+                host,
+                runs_scripts: facts.capabilities().finds_storage,
+                engine_directory: facts.engine_data(),
+                has_containerd_store: facts.engine.has_containerd_store,
+            };
+            let sites = Arc::make_mut(&mut sites);
+            // The host may have left the swarm, and joined again.
+            sites.retain(|_, other| other.host != host);
+            sites.insert(node.to_owned(), site);
+        }
+    }
+}
+
 impl<'a> Inventory<'a> {
     pub(crate) fn new(hosts: &'a Hosts) -> Self {
-        let known = hosts.run.cache::<Sites>();
-        let mut sites = lock(&known.0);
-        for (host, facts) in hosts.facts().filter(|(_, facts)| facts.engine_runs()) {
-            if let Some(node) = facts.node_id()
-                && !sites.contains_key(node)
-            {
-                let site = Site {
-                    host,
-                    runs_scripts: facts.capabilities().finds_storage,
-                    engine_directory: facts.engine_data(),
-                    has_containerd_store: facts.engine.has_containerd_store,
-                };
-                let sites = Arc::make_mut(&mut sites);
-                // The host may have left the swarm, and joined again.
-                sites.retain(|_, other| other.host != host);
-                sites.insert(node.to_owned(), site);
-            }
-        }
+        note_hosts(hosts);
         Self {
             run: &hosts.run,
             nodes: &hosts.cluster.nodes,
-            sites: Arc::clone(&sites),
+            sites: Arc::clone(&lock(&hosts.run.cache::<Sites>().0)),
             stocks: BTreeMap::new(),
             images: BTreeMap::new(),
             written: BTreeMap::new(),

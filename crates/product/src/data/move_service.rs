@@ -266,7 +266,9 @@ impl<'a> Target<'a> {
         if is_here || spec.pin().is_none() && !(has_task && is_single(service)) {
             return Ok(Restart::Unneeded);
         }
-        if !takes_tasks(self.node) || self.node.availability != Availability::Active {
+        if self.node.is_down() {
+            return Err(Failure::new(format!("{host} is down")).hint("bring it back first"));
+        } else if !takes_tasks(self.node) || self.node.availability != Availability::Active {
             let activate = activation(&self.node.hostname);
             let failure = Failure::new(format!("{host} takes no tasks"));
             return Err(failure.hint(format!("make sure that it is ready, and run `{activate}`")));
@@ -309,7 +311,9 @@ impl<'a> Target<'a> {
             ),
             (false, false) => format!(" WITHOUT ITS DATA, because {} has no {missing}", self.host),
         };
-        format!(", and start it there{content}")
+        let is_running = service.total() > 0;
+        let verb = if is_running { "restart" } else { "start" };
+        format!(", and {verb} it there{content}")
     }
 }
 

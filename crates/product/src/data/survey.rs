@@ -31,7 +31,7 @@ struct Survey {
     /// The nodes after the joins, role changes and removals of the plan.
     planned: Nodes,
     /// `None` until the services have been read.
-    report: Option<(Report, BTreeSet<String>)>,
+    report: Option<Report>,
 }
 
 fn with_survey<T>(run: &Run, access: impl FnOnce(&mut Survey) -> T) -> T {
@@ -58,16 +58,15 @@ pub(crate) async fn take(
     let mut inventory = Inventory::new(hosts);
     let report = whereabouts::locate(hosts, &mut inventory, &found, |_, _| true);
     let report = Box::pin(report).await;
-    let names = found.workloads.values().map(|it| it.name.clone()).collect();
-    with_survey(&cx.run, |survey| survey.report = Some((report, names)));
+    with_survey(&cx.run, |survey| survey.report = Some(report));
     Box::pin(update(cx, hosts, &mut inventory, &found.workloads)).await;
     // This adds the nodes on which pins will hold them.
     state.observer.specify(&mut found);
     Ok(found)
 }
 
-/// Returns where the services with data were at the last survey, and the names of all services.
-pub(crate) fn report(run: &Run) -> Option<(Report, BTreeSet<String>)> {
+/// Returns where the services with data were at the last survey.
+pub(crate) fn report(run: &Run) -> Option<Report> {
     with_survey(run, |survey| survey.report.clone())
 }
 

@@ -11,7 +11,7 @@ use rig::{Command, Effect};
 use tokio::sync::OnceCell;
 
 use super::homes::{Entry, Home, Homes};
-use super::inventory::{Inventory, Questions};
+use super::inventory::Inventory;
 use super::pins::blockers;
 use super::storage::Storage;
 use super::whereabouts::{self, Report, State};
@@ -63,35 +63,17 @@ async fn update(
     if survey::report(&cx.run).is_none() {
         survey::take(cx, hosts, manager, hosts.cluster.nodes.clone()).await?;
     }
-    let (report, names) = survey::report(&cx.run).unwrap_or_default();
+    let report = survey::report(&cx.run).unwrap_or_default();
     let mut homes = Homes::of(hosts)?;
+    for name in &report.ended {
+        homes.remove(name);
+    }
     for service in report.services {
         if let Some(entry) = service.entry {
             homes.set(&service.service, entry);
         }
     }
-    // A home outlives its service, until its storage is gone, too.
-    let mut unused = homes.entries().clone();
-    unused.retain(|name, entry| !names.contains(name) && !entry.storage.is_empty());
-    let mut inventory = Inventory::new(hosts);
-    ask(&mut inventory, unused.values()).await;
-    for (name, entry) in unused {
-        let is_gone = |it: &String| inventory.has(&entry.node, &Storage::named(it)) == Some(false);
-        if entry.storage.iter().all(is_gone) {
-            homes.remove(&name);
-        }
-    }
     homes.save(cx, manager, hosts).await
-}
-
-async fn ask(inventory: &mut Inventory<'_>, entries: impl Iterator<Item = &Entry>) {
-    let mut questions = Questions::default();
-    for entry in entries {
-        for name in &entry.storage {
-            questions.add(&entry.node, &Storage::named(name));
-        }
-    }
-    inventory.ask(questions).await;
 }
 
 /// Returns whether [`pass_on`] needs a newer list of the nodes, because a host has joined.
@@ -130,7 +112,7 @@ pub(crate) async fn pass_on(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resul
             *entry = whereabouts::entry(&inventory, service, &place);
         }
     }
-    ask(&mut inventory, heirs.iter().map(|(_, entry)| entry)).await;
+    whereabouts::ask_for(&mut inventory, heirs.iter().map(|(_, entry)| entry)).await;
     let mut inherited = Vec::new();
     for (name, entry) in heirs {
         if has_kept_data(hosts, &inventory, &found, service(&name), &entry).await {
@@ -225,7 +207,7 @@ pub(crate) async fn conclude(cx: &Context<ClusterDomain>, hosts: &Hosts) -> Resu
     let Some(leader) = hosts.cluster.leader.filter(|_| is_due) else {
         return Ok(());
     };
-    let has_data = survey::report(&cx.run).map(|(report, _)| !report.services.is_empty());
+    let has_data = survey::report(&cx.run).map(|report| !report.services.is_empty());
     if has_data == Some(false) {
         return Ok(());
     }

@@ -62,6 +62,8 @@ pub(crate) struct Report {
     pub(crate) services: Vec<Whereabouts>,
     /// Why the labels, or the storage of a host, cannot be read.
     pub(crate) unknown: Option<Failure>,
+    /// The names whose home has ended.
+    pub(super) ended: BTreeSet<String>,
 }
 
 /// One service, with all that its verdict depends on.
@@ -113,7 +115,14 @@ pub(super) async fn locate(
     is_wanted: impl Fn(&Workload, Option<&Home>) -> bool,
 ) -> Report {
     let homes = Homes::of(hosts);
-    let home_of = |service: &Workload| Some(homes.as_ref().ok()?.get(hosts, &service.name));
+    let ended = match &homes {
+        Ok(homes) => ended_homes(homes, inventory, found).await,
+        Err(_) => BTreeSet::new(),
+    };
+    let home_of = |service: &Workload| match homes.as_ref().ok()? {
+        _ if ended.contains(&service.name) => Some(Home::None),
+        homes => Some(homes.get(hosts, &service.name)),
+    };
     let all = found.workloads.values();
     let wanted = all.filter(|it| !it.is_vendor && is_wanted(it, home_of(it).as_ref()));
     let wanted: Vec<_> = wanted
@@ -157,7 +166,42 @@ pub(super) async fn locate(
     Report {
         services,
         unknown: unreadable.or(inventory.failure.clone()),
+        ended,
     }
+}
+
+/// Returns the names whose home has ended, because both its service and its storage are gone. A new
+/// service may have taken the name.
+async fn ended_homes(
+    homes: &Homes,
+    inventory: &mut Inventory<'_>,
+    found: &Services,
+) -> BTreeSet<String> {
+    let is_used = |name: &str, entry: &Entry| {
+        let label = homes::label(name);
+        let requires = |it: &Workload| it.spec.iter().any(|spec| spec.requires_label(&label));
+        let all = || found.workloads.values();
+        all().any(|it| it.id == entry.service) || all().any(requires)
+    };
+    let mut unused: Vec<_> = homes.entries().iter().collect();
+    unused.retain(|(name, entry)| !entry.storage.is_empty() && !is_used(name, entry));
+    ask_for(inventory, unused.iter().map(|(_, entry)| *entry)).await;
+    unused.retain(|(_, entry)| {
+        let is_gone = |it: &String| inventory.has(&entry.node, &Storage::named(it)) == Some(false);
+        entry.storage.iter().all(is_gone)
+    });
+    unused.into_iter().map(|(name, _)| name.clone()).collect()
+}
+
+/// Asks the node of each entry for its storage.
+pub(super) async fn ask_for(inventory: &mut Inventory<'_>, entries: impl Iterator<Item = &Entry>) {
+    let mut questions = Questions::default();
+    for entry in entries {
+        for name in &entry.storage {
+            questions.add(&entry.node, &Storage::named(name));
+        }
+    }
+    inventory.ask(questions).await;
 }
 
 /// Returns the places of a service's replicas. One that does not run belongs where its data is.
@@ -265,7 +309,10 @@ impl Case<'_> {
                         found.findings.push(error);
                         State::Away
                     }
-                    None => State::Home,
+                    None => {
+                        found.findings.extend(self.waiting(home));
+                        State::Home
+                    }
                 }
             }
             (Some(Home::Lost(entry)), Some(present)) => {
@@ -335,13 +382,34 @@ impl Case<'_> {
             "the service `{name}` runs on {there}, but its data is on {hostname}{removed}: {}",
             self.storage()
         );
+        let first = match home {
+            Some(_) => format!("make sure that {hostname} is in service"),
+            None => "put the data on a host of the cluster".to_owned(),
+        };
         let back = move_command(self.hosts, name, home);
         let accept = move_command(self.hosts, name, Some(present));
         let hint = format!(
-            "save what it has written on {there}. To return it to its data, run `{back}` once \
-             {hostname} is in service. To accept the content on {there} instead, run `{accept}`"
+            "save what it has written on {there}. To return it to its data, {first}, and run \
+             `{back}`. To accept the content on {there} instead, run `{accept}`"
         );
         CheckId::LocalVolume.error(None, message, hint)
+    }
+
+    /// Reports a service that is down with the node of its home. A pin has its own report.
+    fn waiting(&self, home: &str) -> Option<Finding> {
+        let is_pinned = self.service.spec.iter().any(|spec| spec.pin().is_some());
+        let is_down = self.hosts.cluster.nodes.get(home)?.is_down();
+        let (name, hostname) = (&self.service.name, self.hostname(home));
+        let message = format!(
+            "the data of the service `{name}` is on {hostname}, which is down: {}",
+            self.storage()
+        );
+        let hint = format!(
+            "bring {hostname} back. If it is lost, put the data on another host, and run `{}`",
+            move_command(self.hosts, name, None)
+        );
+        let is_waiting = is_down && !is_pinned && self.service.total() == 0;
+        (is_waiting && is_single(self.service)).then(|| warning(message, hint))
     }
 
     fn lost(&self, hostname: &str) -> Option<Finding> {
@@ -434,6 +502,7 @@ pub(super) fn entry(inventory: &Inventory<'_>, service: &Workload, place: &Place
     Entry {
         node: place.0.clone(),
         host: inventory.hostname(&place.0).to_owned(),
+        service: service.id.clone(),
         storage: data.map(|it| it.storage.name().to_owned()).collect(),
         in_doubt: false,
     }

@@ -92,7 +92,7 @@ causes! {
         "run without `--skip-check local-volume`, which then names the fix for each";
     RemovedVolume "local-volume" Warning(CheckId::LocalVolume),
         "services lose the node that has their data"
-        "copy the data to a host that stays, and give each service that home with `launchpad move NAME --to HOST --no-copy`. If the data may be lost, add the service to `spec.data.disposable`";
+        "copy the data to a host that stays, and give each service that home with the command `move`. If the data may be lost, add the service to `spec.data.disposable`";
     EmptyDir "empty-dir" Warning(CheckId::EmptyDir),
         "evicted pods lose the data of their `emptyDir` volumes"
         "copy the data that you need, or use a persistent volume";

@@ -123,7 +123,7 @@ pub(crate) async fn announce(
                 &nodes,
             );
             forecast.note_ignored(&cx.run, &found.workloads);
-            let (report, _) = survey::report(&cx.run).unwrap_or_default();
+            let report = survey::report(&cx.run).unwrap_or_default();
             for error in upkeep::errors(&report) {
                 cx.warn_of(error.id, None, &error.message, error.hint.as_deref());
             }

@@ -1,7 +1,7 @@
 //! Leaves out the hosts whose turn would take a service away from its data, or return a half-changed host
 //! to service.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use phase::{Context, Effect, Failure, HostId, PlanReport};
@@ -18,8 +18,8 @@ use crate::workloads::read::services::Services;
 
 #[derive(Default)]
 struct Withheld {
-    /// The reason for each host.
-    hosts: BTreeMap<HostId, Failure>,
+    /// The reasons for each host.
+    hosts: BTreeMap<HostId, Vec<Failure>>,
     /// The services, until the forecast takes them.
     services: Option<Result<Services, Failure>>,
 }
@@ -69,7 +69,9 @@ pub(crate) async fn find(
                 .filter(|(node, _)| homes.contains(node.id.as_str()))
             {
                 let refusal = tie.refusal(obstacle, &service.name, (&node.id, &node.hostname));
-                refusals.extend(host_of(hosts, &node.id).map(|host| (host, refusal)));
+                if let Some(host) = host_of(hosts, &node.id) {
+                    refusals.entry(host).or_default().push(refusal);
+                }
             }
         }
         with_withheld(&cx.run, |withheld| withheld.services = Some(found));
@@ -82,20 +84,32 @@ pub(crate) async fn find(
     let is_left_out = |name: &str| refusals.keys().any(|host| cx.run.name(*host) == name);
     // MKE must not be upgraded on the old engine of a manager.
     let needs_all = plan.has(Effect::UpgradesMke) || cx.run.apply_options().is_multi_hop;
-    if needs_all || plan.steps.iter().all(|step| is_left_out(&step.host)) {
+    let is_refused = needs_all || plan.steps.iter().all(|step| is_left_out(&step.host));
+    // The failure names only one reason.
+    if is_refused && count_reasons(&refusals) == 1 {
         conclude(cx)?;
     }
-    for (host, refusal) in &refusals {
-        let message = format!("this host is skipped, because {}", refusal.message);
-        let check = refusal.id.as_deref().and_then(CheckId::parse);
-        let check = check.unwrap_or(CheckId::LocalVolume).as_str();
-        cx.warn_of(check, Some(*host), message, refusal.hint.as_deref());
+    for (host, reasons) in &refusals {
+        for refusal in reasons {
+            let message = format!("this host is skipped, because {}", refusal.message);
+            let check = refusal.id.as_deref().and_then(CheckId::parse);
+            let check = check.unwrap_or(CheckId::LocalVolume).as_str();
+            cx.warn_of(check, Some(*host), message, refusal.hint.as_deref());
+        }
+    }
+    if is_refused {
+        conclude(cx)?;
     }
     Ok(true)
 }
 
+fn count_reasons(refusals: &BTreeMap<HostId, Vec<Failure>>) -> usize {
+    let messages = refusals.values().flatten().map(|it| &it.message);
+    messages.collect::<BTreeSet<_>>().len()
+}
+
 /// Returns the hosts that must stay drained, and that the plan would restart or return to service.
-fn half_changed(hosts: &Hosts, plan: &PlanReport) -> BTreeMap<HostId, Failure> {
+fn half_changed(hosts: &Hosts, plan: &PlanReport) -> BTreeMap<HostId, Vec<Failure>> {
     let refusal = |(node, reason): (&String, &Failure)| {
         let host = host_of(hosts, node)?;
         let mut steps = plan
@@ -106,7 +120,7 @@ fn half_changed(hosts: &Hosts, plan: &PlanReport) -> BTreeMap<HostId, Failure> {
         let mut stopped = interruptions(hosts, plan).into_iter();
         let is_stopped =
             stopped.any(|(other, how)| other.id == *node && how != Interruption::Removal);
-        (has_turn || is_stopped).then(|| (host, reason.clone()))
+        (has_turn || is_stopped).then(|| (host, vec![reason.clone()]))
     };
     hosts.cluster.held_back.iter().filter_map(refusal).collect()
 }
@@ -114,12 +128,16 @@ fn half_changed(hosts: &Hosts, plan: &PlanReport) -> BTreeMap<HostId, Failure> {
 /// Fails if the run has left hosts out.
 pub(crate) fn conclude(cx: &Context<ClusterDomain>) -> Result<(), Failure> {
     let hosts = with_withheld(&cx.run, |withheld| withheld.hosts.clone());
-    let Some(mut failure) = hosts.values().next().cloned() else {
+    let Some(mut failure) = hosts.values().flatten().next().cloned() else {
         return Ok(());
     };
     let names: Vec<&str> = hosts.keys().map(|host| cx.run.name(*host)).collect();
     let names = phase::fold::some(&names);
-    failure.message = format!("cannot change {names}, because {}", failure.message);
+    let link = match count_reasons(&hosts) {
+        1 => "because".to_owned(),
+        count => format!("for {count} reasons that the warnings name. The first is that"),
+    };
+    failure.message = format!("cannot change {names}, {link} {}", failure.message);
     cx.enforce(None, failure)
 }
 

@@ -92,7 +92,7 @@ impl Availability {
                     // A node that `--only` excludes must stay as an earlier run has left it.
                     _ if is_listed && !layout.selected.contains(&node.host) => node.service,
                     // So must any node during a command that maintains no host, such as `backup`.
-                    _ if matches!(job, Job::Plain) => node.service,
+                    _ if matches!(job, Job::Plain | Job::Move { .. }) => node.service,
                     Some("pause") => out_of_service(Scheduling::Pause),
                     Some("drain") => out_of_service(Scheduling::Drain),
                     Some(_) => IN_SERVICE,

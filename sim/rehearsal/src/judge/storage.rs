@@ -55,7 +55,8 @@ impl Storage {
             earlier: Vec::new(),
             services: BTreeMap::new(),
             disposable: run.config.data.disposable.clone(),
-            allows_moves: skipped.any(|id| id == CheckId::LocalVolume.as_str()),
+            allows_moves: skipped.any(|id| id == CheckId::LocalVolume.as_str())
+                || matches!(run.inputs.job, Job::Move { .. }),
             has_reported: false,
             is_recovery: matches!(run.inputs.job, Job::Restore(_) | Job::Recover { .. }),
         }

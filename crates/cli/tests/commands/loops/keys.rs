@@ -152,6 +152,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("update.drainPolicy", Json(r#""skip""#), POLICY),
     row("update.drainPolicy", Json(r#""force""#), POLICY),
     row("update.ignoreWorkloads", Json(r#"["cleanup"]"#), POLICY),
+    row("data.disposable", Json(r#"["cache"]"#), POLICY),
     row("update.mcr", Json(r#""newest""#), Nothing("the engines are the newest of their channel")),
 ];
 

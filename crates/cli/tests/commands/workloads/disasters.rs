@@ -43,7 +43,8 @@ async fn assert_no_volume(site: &Site, nodes: &[&str]) {
 
 /// Asserts that no pin and no label of an unfinished run is left.
 fn assert_tidy(site: &Site) {
-    let unfinished = "launchpad[.](pins?|stopped|paused|drained|forced|strayed|restoring-swarm)$";
+    let unfinished =
+        "launchpad[.](pins?|pin.undo|stopped|paused|drained|forced|strayed|restoring-swarm)$";
     let unfinished = regex::Regex::new(unfinished).unwrap();
     let mut labels: Vec<String> = site.fleet.world(|world| {
         let swarm = world.swarm(0);
@@ -273,7 +274,7 @@ async fn a_server_with_a_long_restart_delay_fails_a_recovery_and_status() {
 
 #[tokio::test(start_paused = true)]
 async fn a_service_whose_data_is_on_a_lost_host_waits_until_it_is_released() {
-    let site = swarm(MANAGERS).await;
+    let mut site = swarm(MANAGERS).await;
     create_on(&site, "m2", "db", DATABASE).await;
     lose_majority(&site).await;
 
@@ -285,10 +286,9 @@ async fn a_service_whose_data_is_on_a_lost_host_waits_until_it_is_released() {
         &ran.stderr,
         "`db` stays down, because its data is on a lost host",
     );
-    let mut quoted = ran.stderr.split('`');
-    let release = quoted.find(|it| it.starts_with("docker service update"));
-    site.on("m1", &release.unwrap().replace("HOST", "w1")).await;
-    settle().await;
+    assert_has(&ran.stderr, "move db --to HOST --no-copy");
+    site.hosts.retain(|name, _| !["m2", "m3"].contains(name));
+    site.expect("move db --to w1 --no-copy --yes", 0).await;
     assert_runs(&site, "w1", "db").await;
 }
 

@@ -64,7 +64,7 @@ async fn many_services_share_one_line_and_json_lists_them_all() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn protect_refuses_to_move_a_task_away_from_its_volume() {
+async fn protect_allows_a_rollout_that_keeps_all_data() {
     let mut site = Site::installed(TWO, &[]).await;
     site.cluster = "protect: true";
     create(
@@ -81,16 +81,12 @@ async fn protect_refuses_to_move_a_task_away_from_its_volume() {
     .await;
     create(&site, "global", &format!("{VOLUME} --mode global")).await;
     create(&site, "kept", VOLUME).await;
-    site.expect(ROLL, 0).await;
     create(&site, "ledger", &format!("{VOLUME} --replicas 2")).await;
+    let before = boot_ids(&site);
 
-    let refused = site
-        .expect_refusal(ROLL, "local volumes: ledger (data)")
-        .await;
+    site.expect(ROLL, 0).await;
 
-    assert_has(&refused.stderr, "`--skip-check local-volume`");
-    site.expect(&format!("{ROLL} --skip-check local-volume"), 0)
-        .await;
+    assert_eq!(rebooted(&site, &before), ["w1", "w2"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -98,18 +94,17 @@ async fn the_hint_for_volumes_on_several_nodes_keeps_each_replica_with_its_data(
     let site = Site::installed(&["m1", "w1", "w2", "w3"], &[]).await;
     let on_two = "--replicas 2 --constraint node.hostname!=w3";
     create(&site, "web", &format!("{VOLUME} {on_two}")).await;
-    let plan = format!("{ROLL} --dry-run");
 
-    let warned = site.expect(&plan, 3).await.stderr;
+    let warned = site.expect("status", 0).await.stdout;
     let follow = "docker node update --label-add data=web w1 && docker node update --label-add data=web w2 && docker service rm web";
     site.on("m1", follow).await;
     let kept = "--replicas 2 --constraint node.labels.data==web --replicas-max-per-node 1";
     create(&site, "web", &format!("{VOLUME} {kept}")).await;
-    let followed = site.expect(&plan, 3).await.stderr;
+    let followed = site.expect(&format!("{ROLL} --dry-run"), 3).await.stdout;
 
-    assert_has(&warned, "--constraint-add node.labels.LABEL==VALUE");
+    assert_has(&warned, "give the nodes of its replicas a label");
     assert!(!warned.contains("node.hostname=="), "{warned}");
-    assert!(!followed.contains("local-volume"), "{followed}");
+    assert!(!followed.contains("Pin:"), "{followed}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -128,7 +123,7 @@ async fn a_removal_names_what_stays_on_the_node() {
     let silent = site.expect("plan", 3).await;
 
     assert_has(&ran.stderr, "their node: db (w2) [will-not-return]");
-    assert_has(&ran.stderr, "copy its volumes to a node that stays");
+    assert_has(&ran.stderr, "copy the data to a host that stays");
     assert!(!ran.stderr.contains("--constraint-add"), "{}", ran.stderr);
     assert!(!ignored.stderr.contains("db (w2)"), "{}", ignored.stderr);
     assert_has(&silent.stdout, "Unknown: the plain containers on w2");
@@ -256,6 +251,6 @@ async fn a_pinned_service_does_not_move_and_one_with_a_volume_gets_no_second_rep
         "of their data are down while it is drained: db, files.",
     );
     assert_has(&plan, "only one node are down while it is drained: cache.");
-    assert_has(&plan, "their rollback target: files (volume data on w2).");
+    assert_has(&plan, "token has changed: files (volume data on w2).");
     assert!(!plan.contains("add a replica"), "{plan}");
 }

@@ -1,12 +1,10 @@
 //! Tests that `status` notices a service that the swarm has moved away from its data.
 
-use super::storage::{create_on, swarm};
+use super::storage::{VOLUME, create_on, disposable, swarm};
 use super::*;
 
-const VOLUME: &str = "--mount type=volume,src=data,dst=/data";
-
 /// Returns a swarm in which `db` has run on w1, and an operator's drain has moved it to m1.
-async fn moved_with(prepare: &str, mount: &str) -> Site {
+pub(super) async fn moved_with(prepare: &str, mount: &str) -> Site {
     let site = swarm(&["m1", "w1"]).await;
     for host in ["m1", "w1"] {
         site.on(host, prepare).await;
@@ -74,7 +72,7 @@ async fn a_service_without_own_data_may_move() {
     for (prepare, mount) in [
         (nfs, VOLUME),
         ("true", "--mount type=volume,src=data,dst=/data,readonly"),
-        ("mkdir /etc/db", "--mount type=bind,src=/etc/db,dst=/data"),
+        ("mkdir /run/db", "--mount type=bind,src=/run/db,dst=/data"),
     ] {
         let site = moved_with(prepare, mount).await;
 
@@ -85,10 +83,12 @@ async fn a_service_without_own_data_may_move() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_ignored_service_may_move() {
+async fn only_a_disposable_service_may_move() {
     let mut site = moved_with("true", VOLUME).await;
     let ignored = ("cluster:", "update: {ignoreWorkloads: [db]}\n  cluster:");
     site.edits.push(ignored);
+    site.expect("status", 1).await;
 
+    site.edits.push(disposable("db"));
     site.expect("status", 0).await;
 }

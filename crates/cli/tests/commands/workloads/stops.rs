@@ -95,3 +95,23 @@ async fn a_container_that_does_not_stay_up_fails_each_run_until_it_does() {
     assert_eq!(rebooted(&site, &before), ["w1"]);
     assert_running(&site, "tool").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn finishing_an_earlier_turn_keeps_the_record_of_a_new_one() {
+    let site = swarm(TWO).await;
+    let run = "docker run --detach --name tool --mount type=bind,src=/etc,dst=/host busybox \
+               sh -c 'test ! -e /host/broken || exit 3; sleep 10000000'";
+    site.on("w2", run).await;
+    let line = "roll --yes --only w2 --reboot --sudo -- touch /etc/broken";
+    site.expect(line, 1).await;
+    site.on("w2", "rm /etc/broken").await;
+    for host in ["w1", "w2"] {
+        let script = "echo 'sleep 30; systemctl restart docker' >/tmp/work";
+        site.on(host, script).await;
+    }
+
+    let line = "roll --yes --only worker --concurrency 2 --sudo -- sh /tmp/work";
+    site.expect(line, 0).await;
+
+    site.on("w2", "docker ps | grep -w tool").await;
+}

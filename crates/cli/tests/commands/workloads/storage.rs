@@ -8,7 +8,7 @@ use crate::engine::turns::BAD_BIP;
 use crate::maintenance::resume::kill;
 use crate::site::kind::Kind;
 
-const VOLUME: &str = "--mount type=volume,src=data,dst=/data";
+pub(super) const VOLUME: &str = "--mount type=volume,src=data,dst=/data";
 
 /// A database that needs twice as long to shut down as its engine would allow.
 pub(super) const DATABASE: &str = "--mount type=volume,src=data,dst=/data \
@@ -18,6 +18,12 @@ pub(super) const DEBUG: (&str, &str) = (
     "  hosts:",
     "  hostDefaults: {all: {mcrConfig: {debug: true}}}\n  hosts:",
 );
+
+/// Returns the edit that lists `entry` in `spec.data.disposable`.
+pub(super) fn disposable(entry: &str) -> (&'static str, &'static str) {
+    let keys = format!("data: {{disposable: ['{entry}']}}\n  cluster:");
+    ("cluster:", keys.leak())
+}
 
 pub(super) async fn swarm(names: &[&'static str]) -> Site {
     Site::installed_as(Kind::Channel, names, &[], &[]).await
@@ -36,12 +42,12 @@ pub(super) async fn create_on(site: &Site, node: &str, name: &str, flags: &str) 
     settle().await;
 }
 
-fn spec(site: &Site, name: &str) -> Spec {
+pub(super) fn spec(site: &Site, name: &str) -> Spec {
     site.fleet
         .world(|world| world.swarm(0).find_service(name).unwrap().spec.clone())
 }
 
-async fn assert_runs_on(site: &Site, node: &str, name: &str) {
+pub(super) async fn assert_runs_on(site: &Site, node: &str, name: &str) {
     site.on(node, &format!("docker ps | grep ' {name}[.]1[.]'"))
         .await;
 }
@@ -61,7 +67,7 @@ pub(super) async fn assert_intact(site: &Site, node: &str) {
         .await;
 }
 
-fn is_drained(site: &Site, name: &str) -> bool {
+pub(super) fn is_drained(site: &Site, name: &str) -> bool {
     let id = site.node_id(name);
     let node = site.fleet.world(|world| world.swarm(0).nodes[&id].clone());
     node.labels.contains_key("com.mirantis.launchpad.drained")
@@ -145,7 +151,7 @@ async fn replicas_stay_if_no_other_node_has_their_bind_source() {
 
 #[tokio::test(start_paused = true)]
 async fn services_without_local_data_are_not_edited() {
-    let site = swarm(TWO).await;
+    let mut site = swarm(TWO).await;
     create_on(
         &site,
         "w1",
@@ -165,6 +171,7 @@ async fn services_without_local_data_are_not_edited() {
         "--replicas 3 --mount type=volume,src=cache,dst=/cache",
     )
     .await;
+    site.edits.push(disposable("cache"));
 
     site.expect(ROLL, 0).await;
 
@@ -232,24 +239,19 @@ async fn a_database_that_loses_its_constraint_during_the_run_gets_a_pin() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_with_volumes_of_their_own_change_hosts_only_after_the_cure() {
+async fn replicas_with_volumes_of_their_own_that_share_a_node_need_the_cure() {
     let site = swarm(TWO).await;
-    let flags = "--replicas 2 --constraint node.role==worker \
+    let flags = "--constraint node.role==worker \
                  --mount 'type=volume,src=data-{{.Task.Slot}},dst=/data'";
-    create(&site, "kafka", flags).await;
+    create(&site, "kafka", &format!("--replicas 4 {flags}")).await;
     let before = boot_ids(&site);
 
     let refused = site
         .expect_refusal(ROLL, "--replicas-max-per-node N kafka")
         .await;
-    site.on("m1", "docker service rm kafka").await;
-    settle().await;
-    create(
-        &site,
-        "kafka",
-        &format!("{flags} --replicas-max-per-node 1"),
-    )
-    .await;
+    let mut limited = spec(&site, "kafka");
+    limited.max_per_node = 2;
+    assert!(site.fleet.deploy("kafka", &limited));
     settle().await;
     site.expect(ROLL, 0).await;
 
@@ -305,22 +307,24 @@ async fn status_names_the_command_that_lifts_the_pin_of_a_lost_node() {
     settle().await;
 
     let status = site.expect("status --output json", 1).await.stdout;
-    let (_, hint) = status.split_once("without that data, run `").unwrap();
-    site.on("m1", hint.split_once('`').unwrap().0).await;
+    assert_has(&status, "move db --to HOST --no-copy");
+    site.expect("move db --to w2 --no-copy --yes", 0).await;
 
-    assert_eq!(spec(&site, "db"), original);
+    assert_runs_on(&site, "w2", "db").await;
+    assert_eq!(spec(&site, "db").constraints, original.constraints);
+    assert_eq!(spec(&site, "db").labels, original.labels);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_deployment_during_the_turn_gets_the_pin_again_and_fails_the_run() {
     let site = swarm(TWO).await;
-    create_on(&site, "w1", "db", VOLUME).await;
+    create_on(&site, "w1", "db", DATABASE).await;
     let deploy = async {
         while !is_drained(&site, "w1") {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         let unpin = format!(
-            "sleep 20; docker service update --detach --env-add RELEASE=2 --label-rm \
+            "sleep 40; docker service update --detach --env-add RELEASE=2 --label-rm \
              com.mirantis.launchpad.pin --constraint-rm node.id=={} db",
             site.node_id("w1")
         );
@@ -329,9 +333,8 @@ async fn a_deployment_during_the_turn_gets_the_pin_again_and_fails_the_run() {
 
     let (ran, ()) = tokio::join!(site.expect("roll --yes --only w1 -- sleep 120", 1), deploy);
 
-    assert_has(&ran.stderr, "the service `db` has run on ");
-    assert_has(&ran.stderr, "but its data is on w1");
-    assert_runs_on(&site, "w1", "db").await;
+    assert_has(&ran.stderr, "deployment");
+    assert_intact(&site, "w1").await;
     assert_eq!(spec(&site, "db").constraints, [""; 0]);
     site.expect("apply", 0).await;
 }

@@ -345,7 +345,13 @@ async fn add_pins(
     let Scene { cx, host, node, .. } = scene;
     let mut record: Pinned = scene.load()?;
     let is_ready = |service: &Workload| service.ready.contains_key(node);
-    let own = pins.iter().map(|(it, _)| (it.id.clone(), is_ready(it)));
+    // The drain of an earlier run is no fault of the service.
+    let waits = |service: &Workload| {
+        service.spec.iter().any(|spec| spec.pin() == Some(node))
+            && service.slots.values().any(|slot| slot.node.is_empty())
+    };
+    let own = pins.iter();
+    let own = own.map(|(it, _)| (it.id.clone(), is_ready(it) || waits(it)));
     *Progress::of(&cx.run, node).lock().await = Progress::pinning(own.collect());
     if pins.is_empty() {
         return Ok(record);

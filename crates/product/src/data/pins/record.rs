@@ -33,7 +33,7 @@ pub(crate) enum Pin {
 /// How far this run has got with the pins of a node. Its lock is held while they are edited.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// The ids of the services that this run has pinned, and whether each had a ready replica then.
+    /// The ids of the services that this run has pinned, and whether each was working then.
     pub(crate) own: BTreeMap<String, bool>,
     /// When the node was able to take its tasks again.
     pub(super) returned: Option<Instant>,
