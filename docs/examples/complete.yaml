@@ -185,6 +185,9 @@ spec:
     ignoreWorkloads: [cleanup]
     mcr: channel
 
+  data:
+    disposable: [shop_cache]
+
   backup:
     directory: /srv/backups
     passphraseFile: /srv/launchpad/passphrase
