@@ -48,7 +48,7 @@ async fn moved_by_update(test: &mut TestContext, config: &Config, site: &mut Sit
         let node = site.deploy_release(release).await?;
         test.moment("moved").await?;
         site.check_home(test, "w1").await?;
-        check_error(test, config, site, &node).await?;
+        check_error(test, config, &node).await?;
     }
     site.manager
         .update_node("w1", "--availability active")
@@ -74,7 +74,7 @@ async fn moved_by_dead_node(
         .await?;
     test.lab.lose(&home).await?;
     let mut node = site.wait_for_other_task(&task).await?;
-    check_error(test, config, site, &node).await?;
+    check_error(test, config, &node).await?;
 
     let config = test
         .lab
@@ -86,10 +86,10 @@ async fn moved_by_dead_node(
         .sh("docker node ls --format '{{.Hostname}}' | xargs")
         .await?;
     test.check_equal("the nodes", nodes.text(), "m1 w2");
-    check_error(test, &config, site, &node).await?;
+    check_error(test, &config, &node).await?;
     for release in 1..=DEPLOYMENTS {
         node = site.deploy_release(release).await?;
-        check_error(test, &config, site, &node).await?;
+        check_error(test, &config, &node).await?;
     }
 
     let task = site.task().await?;
@@ -101,23 +101,10 @@ async fn moved_by_dead_node(
 }
 
 /// Checks that `status` fails, and names the database's node and its home in this order.
-async fn check_error(
-    test: &mut TestContext,
-    config: &Config,
-    site: &Site,
-    node: &str,
-) -> Result<()> {
+async fn check_error(test: &mut TestContext, config: &Config, node: &str) -> Result<()> {
     let text = test.expect(config, &["status"], 1).await?;
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let error = format!("runs on {}, but its data is on", test.lab.host(node)?.ip);
-    // Without its host, the home has only the name of its node.
-    let names = [site.home.ip.to_string(), site.home.name.to_string()];
-    let is_named = names
-        .iter()
-        .any(|home| text.contains(&format!("{error} {home}")));
-    test.check(is_named, || {
-        format!("`{error} w1` is missing from:\n{text}")
-    });
+    test.check_contains(&text, &format!("runs on {node}, but its data is on w1"));
     Ok(())
 }
 
