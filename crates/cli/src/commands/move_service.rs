@@ -9,7 +9,7 @@ use product::run::{Job, RunInputs};
 use crate::error::CliError;
 use crate::hosts::selection;
 use crate::input::configuration;
-use crate::options::{ClusterOptions, Common, PlanPrinting, RunOptions};
+use crate::options::{ClusterOptions, Common, NotifyOptions, PlanPrinting, RunOptions};
 use crate::run::session::Request;
 use crate::run::{consent, outcome, session};
 use crate::world::World;
@@ -36,6 +36,8 @@ pub(crate) struct MoveArguments {
     #[command(flatten)]
     pub(crate) run: RunOptions,
     #[command(flatten)]
+    pub(crate) notify: NotifyOptions,
+    #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
     #[command(flatten)]
     pub(crate) common: Common,
@@ -60,6 +62,7 @@ pub(crate) async fn run(world: &mut World, arguments: &MoveArguments) -> Result<
             Mode::Run
         },
         confirm_policy: consent::required(world, asks, "move may restart the service")?,
+        notify: arguments.notify.notify.as_deref(),
         inputs: RunInputs {
             optional: all.filter(|id| *id != to).collect(),
             job: Job::Move {

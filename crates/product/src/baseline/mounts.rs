@@ -110,10 +110,10 @@ async fn used(
     node: &str,
 ) -> Result<Paths, Failure> {
     let mut paths = mounts::bound_paths(cx, host).await?;
-    // A node without a replica gets one with the next drain.
+    // A node without a replica can get one with the next drain, or once a pin is gone.
     let listed = hosts.cluster.nodes.get(node);
     for spec in cx.run.cache::<State>().observer.specifications().values() {
-        if listed.is_none_or(|listed| !spec.excludes(node, listed)) {
+        if listed.is_none_or(|listed| spec.violated(node, listed).is_none()) {
             paths.extend(spec.bind_sources().map(str::to_owned));
         }
     }

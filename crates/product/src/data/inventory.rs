@@ -408,6 +408,8 @@ struct Inspected {
     labels: Value,
     #[serde(default)]
     created_at: String,
+    #[serde(default)]
+    mountpoint: String,
 }
 
 async fn read_volumes(
@@ -438,6 +440,7 @@ async fn read_volumes(
         let volume = Volume {
             is_shared: storage::is_shared_driver(&found.driver, &found.options),
             is_blocker: found.labels.get(LABEL_BLOCKER).is_some(),
+            directory: found.mountpoint,
             created_at: found.created_at.parse().ok(),
         };
         volumes.insert(found.name, Some(volume));

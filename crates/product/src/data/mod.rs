@@ -17,6 +17,7 @@
 //! | `inventory` | asks hosts for their volumes, bind sources and images |
 //! | `tie` | decides what ties a service to its nodes, without I/O |
 //! | `needs` | finds what a replica would lack on another node |
+//! | `older` | finds an older copy of a volume on another node |
 //! | `homes` | reads and writes the labels of homes |
 //! | [`whereabouts`] | compares where each service runs with its home |
 //! | `survey` | judges each service once, and tells the rules for workloads that it will not move |
@@ -31,6 +32,7 @@ mod homes;
 pub(crate) mod inventory;
 pub(crate) mod move_service;
 mod needs;
+mod older;
 pub(crate) mod pins;
 pub(crate) mod saved;
 pub(crate) mod storage;

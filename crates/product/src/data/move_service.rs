@@ -121,7 +121,10 @@ async fn prepare(
     if service.name != name {
         let failure = Failure::new(format!("the service is spelled `{}`", service.name));
         return Err(failure.hint("use that name, because a constraint depends on the spelling"));
-    } else if !whereabouts::can_have_home(service) || service.is_vendor {
+    }
+    // One that was scaled up still has its home.
+    let has_home = homes.get(hosts, name) != Home::None;
+    if !(has_home || whereabouts::can_have_home(service)) || service.is_vendor {
         let message = format!("the service `{name}` cannot have a home");
         return Err(Failure::new(message).hint("only your services with one replica have one"));
     }
@@ -227,7 +230,7 @@ impl<'a> Target<'a> {
         Moved {
             service: name.to_owned(),
             restart: Restart::Unneeded,
-            remark: ", which does not exist yet".to_owned(),
+            remark: format!(", which does not exist yet, and {}", needs_constraint(name)),
             entry: Entry {
                 node: self.id.to_owned(),
                 host: self.node.hostname.clone(),
@@ -295,7 +298,12 @@ impl<'a> Target<'a> {
 
     fn remark(&self, inventory: &Inventory<'_>, service: &Workload, restart: Restart) -> String {
         if restart == Restart::Unneeded {
-            return String::new();
+            let label = homes::label(&service.name);
+            let follows = service.spec.iter().any(|spec| spec.requires_label(&label));
+            if follows || service.total() > 0 {
+                return String::new();
+            }
+            return format!(", which {}", needs_constraint(&service.name));
         }
         let place = (self.id.to_owned(), "1".to_owned());
         let mut data = inventory.pieces_at(service, &place);
@@ -315,6 +323,11 @@ impl<'a> Target<'a> {
         let verb = if is_running { "restart" } else { "start" };
         format!(", and {verb} it there{content}")
     }
+}
+
+fn needs_constraint(service: &str) -> String {
+    let line = homes::constraint_line(service);
+    format!("starts there only with `{line}`")
 }
 
 impl Check<ClusterDomain> for MoveService {

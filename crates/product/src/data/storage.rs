@@ -139,6 +139,7 @@ pub(crate) struct Stock {
 pub(crate) struct Volume {
     pub(crate) is_shared: bool,
     pub(crate) is_blocker: bool,
+    pub(crate) directory: String,
     /// By the clock of its host.
     pub(crate) created_at: Option<jiff::Timestamp>,
 }

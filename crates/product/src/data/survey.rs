@@ -30,6 +30,8 @@ struct Survey {
     digests: BTreeMap<String, u64>,
     /// The nodes after the joins, role changes and removals of the plan.
     planned: Nodes,
+    /// The ids of the services with a task that has failed on a blocker.
+    blocked: BTreeSet<String>,
     /// `None` until the services have been read.
     report: Option<Report>,
 }
@@ -58,7 +60,10 @@ pub(crate) async fn take(
     let mut inventory = Inventory::new(hosts);
     let report = whereabouts::locate(hosts, &mut inventory, &found, |_, _| true);
     let report = Box::pin(report).await;
-    with_survey(&cx.run, |survey| survey.report = Some(report));
+    with_survey(&cx.run, |survey| {
+        survey.report = Some(report);
+        survey.blocked.clone_from(&found.blocked);
+    });
     Box::pin(update(cx, hosts, &mut inventory, &found.workloads)).await;
     // This adds the nodes on which pins will hold them.
     state.observer.specify(&mut found);
@@ -213,7 +218,10 @@ async fn find_refusals(
         tie.as_ref()
             .is_some_and(|it| it.protection == Protection::Pin)
     };
-    let ids = ties.iter().filter(|(_, tie)| needs_pin(tie));
+    // The turn continues an update that a blocker has paused.
+    let blocked = with_survey(&cx.run, |survey| survey.blocked.clone());
+    let ids = ties.iter();
+    let ids = ids.filter(|(id, tie)| needs_pin(tie) && !blocked.contains(*id));
     let ids: Vec<&String> = ids.map(|(id, _)| id).collect();
     for stored in edit::read(&manager, ids).await.unwrap_or_default() {
         if let Some(obstacle) = stored.refusal().and_then(obstacle)

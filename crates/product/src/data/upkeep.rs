@@ -3,11 +3,9 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
 
 use phase::phases::Severity;
-use phase::{Context, Failure, Finding, HostId};
-use rig::{Command, Effect};
+use phase::{Context, Disruption, Failure, Finding, HostId, PlanReport};
 use tokio::sync::OnceCell;
 
 use super::homes::{Entry, Home, Homes};
@@ -15,15 +13,13 @@ use super::inventory::Inventory;
 use super::pins::blockers;
 use super::storage::Storage;
 use super::whereabouts::{self, Report, State};
-use super::{holds, survey};
+use super::{holds, older, survey};
 use crate::check_id::CheckId;
+use crate::facts::Node;
 use crate::run::{ClusterDomain, Hosts, Job, lock};
 use crate::workloads::model::Workload;
 use crate::workloads::read::services::{self, Detail, Services, Specifications};
 use crate::workloads::wait::state::warn_unknown;
-
-/// Succeeds if the path `$1` is a file, or a directory with one.
-const HAS_FILES: &str = r#"[ -n "$(find "$1/" "$1" -type f 2>/dev/null | head -n 1)" ]"#;
 
 #[derive(Default)]
 struct Duties {
@@ -163,12 +159,6 @@ async fn has_kept_data(
     service: Option<&Workload>,
     entry: &Entry,
 ) -> bool {
-    let Some(Ok(host)) = inventory
-        .site(&entry.node)
-        .map(|it| hosts.run.host(it.host))
-    else {
-        return false;
-    };
     let tasks = service
         .iter()
         .flat_map(|it| found.tasks_elsewhere(&it.id, ""));
@@ -177,11 +167,7 @@ async fn has_kept_data(
         let is_old = match &storage {
             _ if inventory.has(&entry.node, &storage) != Some(true) => false,
             Storage::Path(path) if !used.contains(&entry.node) => {
-                let command = Command::script(HAS_FILES, Effect::Read)
-                    .arg(path)
-                    .title("look for the files of a service")
-                    .timeout(Duration::from_secs(60));
-                host.run(command.elevated()).await.is_ok()
+                older::has_files(inventory, &entry.node, path).await
             }
             _ => whereabouts::predates_node(hosts, inventory, &entry.node, &storage) == Some(true),
         };
@@ -190,6 +176,27 @@ async fn has_kept_data(
         }
     }
     true
+}
+
+/// Names the homes on the dead nodes that a plan removes. Their services have no task there to show it.
+pub(crate) fn warn_of_dead_homes(cx: &Context<ClusterDomain>, hosts: &Hosts, plan: &PlanReport) {
+    let Ok(homes) = Homes::of(hosts) else {
+        return;
+    };
+    let removals = plan
+        .steps
+        .iter()
+        .filter(|it| it.disruption == Disruption::Destroy);
+    let removed: BTreeSet<&str> = removals.filter_map(|step| step.node()).collect();
+    for (name, Entry { node, host, .. }) in homes.entries() {
+        let is_down = hosts.cluster.nodes.get(node).is_some_and(Node::is_down);
+        if is_down && removed.contains(node.as_str()) {
+            let message = format!("the removed node {host} has the data of the service `{name}`");
+            let command = whereabouts::move_command(hosts, name, None);
+            let hint = format!("put the data on another host, and run `{command}`");
+            cx.warn_of(CheckId::LocalVolume.as_str(), None, message, Some(&hint));
+        }
+    }
 }
 
 /// Returns the errors about services that run without their data.

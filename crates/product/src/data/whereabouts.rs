@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::homes::{self, Entry, Home, Homes};
 use super::inventory::{self, Inventory, Place, Questions, is_single};
+use super::older;
 use super::storage::{Class, Piece, Storage};
 use super::tie::{self, Candidate, Protection};
 use crate::check_id::CheckId;
@@ -96,9 +97,10 @@ pub(crate) async fn of_all(hosts: &Hosts, found: &Services, deadline: Instant) -
 pub(super) async fn of_suspects(hosts: &Hosts, found: &Services) -> Report {
     let is_suspect = |service: &Workload, home: Option<&Home>| {
         let mut specs = service.spec.iter();
-        is_single(service)
-            && specs.any(|spec| !spec.mounts().is_empty())
+        specs.any(|spec| !spec.mounts().is_empty())
             && match home {
+                Some(Home::Node(home)) if !is_single(service) => has_left(service, home),
+                _ if !is_single(service) => false,
                 Some(Home::Node(home)) => service.ready.keys().any(|node| node != home),
                 Some(Home::None) => !former_nodes(hosts, found, service).is_empty(),
                 Some(Home::Lost(_) | Home::InDoubt(_)) | None => true,
@@ -135,9 +137,18 @@ pub(super) async fn locate(
         pieces.retain(|piece| piece.class == Class::Data);
         pieces
     };
-    let former = |service| match home_of(service) {
-        Some(Home::None) if is_single(service) => former_nodes(hosts, found, service),
-        _ => Vec::new(),
+    let lacks_home = |it: &Workload| is_single(it) && home_of(it) == Some(Home::None);
+    let homeless = wanted.iter().filter(|(it, _)| lacks_home(it));
+    let homeless = homeless.map(|(it, places)| (*it, data(inventory, it, places)));
+    let homeless: Vec<_> = homeless.collect();
+    let older = older::find(inventory, &found.workloads, &homeless).await;
+    let former = |service| {
+        if !lacks_home(service) {
+            return Vec::new();
+        }
+        let mut nodes = former_nodes(hosts, found, service);
+        nodes.extend(older.get(&service.id));
+        nodes
     };
     let mut questions = Questions::default();
     for (service, _) in &wanted {
@@ -228,6 +239,11 @@ pub(super) fn can_have_home(service: &Workload) -> bool {
     service.kind == Kind::Replicated && service.desired <= 1
 }
 
+/// Returns whether a service has replicas, and none of them on a node.
+fn has_left(service: &Workload, node: &str) -> bool {
+    service.total() > 0 && service.slots.values().all(|slot| slot.node != node)
+}
+
 /// Returns the other nodes on which a running service has had tasks, as far as the swarm lists them.
 fn former_nodes<'a>(hosts: &Hosts, found: &'a Services, service: &'a Workload) -> Vec<&'a str> {
     let (Some(spec), Some(present)) = (&service.spec, service.ready.keys().next()) else {
@@ -298,6 +314,16 @@ impl Case<'_> {
     fn compare(&self, found: &mut Whereabouts) {
         let present = self.service.ready.keys().next();
         found.state = match (&self.home, present) {
+            (Some(Home::Node(home)), Some(present))
+                if !can_have_home(self.service) && has_left(self.service, home) =>
+            {
+                let hostname = self.hostname(home);
+                found
+                    .findings
+                    .push(self.away(present, Some(home), &hostname));
+                found.home = Some(hostname);
+                State::Away
+            }
             _ if !can_have_home(self.service) => State::PerReplica,
             (None, _) => State::Unknown,
             (Some(Home::Node(home)), _) => {
@@ -383,6 +409,7 @@ impl Case<'_> {
             self.storage()
         );
         let first = match home {
+            _ if !can_have_home(self.service) => "scale it to one replica".to_owned(),
             Some(_) => format!("make sure that {hostname} is in service"),
             None => "put the data on a host of the cluster".to_owned(),
         };
@@ -461,7 +488,9 @@ impl Case<'_> {
             let message = format!("the service `{name}` requires a home, but has none");
             return Some(warning(message, format!("run `{record}`")));
         }
-        if candidate.tie(self.pieces.clone())?.protection == Protection::Unneeded {
+        // A deployment also moves a service whose tasks the swarm never replaces by itself.
+        let is_free = self.service.kind == Kind::Replicated && !candidate.permitted.is_empty();
+        if !is_free && candidate.tie(self.pieces.clone())?.protection == Protection::Unneeded {
             return None;
         }
         let line = homes::constraint_line(name);

@@ -74,6 +74,7 @@ pub(crate) async fn announce(
     if plan.steps.is_empty() {
         return Ok(());
     }
+    upkeep::warn_of_dead_homes(cx, hosts, plan);
     let nodes = interruptions(hosts, plan);
     let open = Box::pin(unfinished::open(cx, hosts, kubernetes.clone(), &nodes)).await;
     // The records of a live run are not unfinished.

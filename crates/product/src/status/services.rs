@@ -65,7 +65,7 @@ fn find_problems(survey: &Survey, problems: &mut Problems<'_>) {
         let hint = unproven.hint.as_deref().unwrap_or_default();
         problems.push(CheckId::WorkloadUnproven.warning(None, &unproven.message, hint));
     }
-    missing_replicas(&found.lacking, problems);
+    missing_replicas(survey, &found.lacking, problems);
     paused_updates(&found.lacking, problems);
 }
 
@@ -78,7 +78,14 @@ fn has_failures(survey: &Survey) -> bool {
         })
 }
 
-fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
+fn missing_replicas(survey: &Survey, services: &[Lacking], problems: &mut Problems<'_>) {
+    let mut with_data = survey.data.services.iter();
+    let caution = if with_data.any(|data| services.iter().any(|it| it.name == data.service)) {
+        ". A service with data first needs a constraint that keeps it on its node"
+    } else {
+        ""
+    };
+    let hint = format!("{HINT}{caution}");
     let counts = |outage| {
         let mut found = Vec::from_iter(services.iter().filter(|it| it.outage == Some(outage)));
         // The list is truncated, so the services without any replica come first.
@@ -89,13 +96,13 @@ fn missing_replicas(services: &[Lacking], problems: &mut Problems<'_>) {
     if let Some(dead) = counts(Outage::Dead) {
         let message = format!("services have no ready replica: {dead}");
         let hint = format!(
-            "{HINT}. To accept an outage, list the service in `spec.update.ignoreWorkloads`"
+            "{hint}. To accept an outage, list the service in `spec.update.ignoreWorkloads`"
         );
         problems.push(CheckId::MissingReplicas.error(None, message, hint));
     }
     if let Some(others) = counts(Outage::Tolerated) {
         let message = format!("services lack replicas: {others}");
-        problems.push(CheckId::MissingReplicas.warning(None, message, HINT));
+        problems.push(CheckId::MissingReplicas.warning(None, message, hint));
     }
 }
 

@@ -68,6 +68,10 @@ fn every_kind_of_suggestion_parses_and_keeps_its_values() {
         Migrate,
         MigrateDiff,
         MigrateWrite,
+        Move {
+            service: "shop_db",
+            host,
+        },
         Patch,
         Plan,
         Recover { lost: &[odd, host] },

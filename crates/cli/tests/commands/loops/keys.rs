@@ -163,7 +163,7 @@ const TOKEN: &str = "/etc/site/token";
 #[rustfmt::skip]
 const WITHOUT_ROW: &[(&str, &str)] = &[
     ("it has only one value", "document.apiVersion"),
-    ("it only holds other keys", "document.metadata document.spec spec.hostDefaults spec.mcr spec.mke spec.cluster spec.update"),
+    ("it only holds other keys", "document.metadata document.spec spec.hostDefaults spec.mcr spec.mke spec.cluster spec.update spec.data"),
     ("it concerns only files on this machine", "spec.backup backup.*"),
     ("it only affects the connection", "host.ssh host.openSSH host.winRM host.localhost ssh.* openSSH.* winRM.* localhost.*"),
     ("it applies to the engines that later runs install on Windows", "mcr.installURLWindows mcr.installURLWindowsChecksum"),

@@ -111,6 +111,20 @@ async fn a_home_outlives_its_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_removal_of_a_dead_node_names_its_homes() {
+    let mut site = homed().await;
+    site.on("w1", "systemctl stop docker.socket docker").await;
+    tokio::time::sleep(Duration::from_mins(2)).await;
+    site.hosts.remove("w1");
+    site.cluster = "prune: true";
+
+    let ran = site.expect("apply --yes", 0).await;
+
+    assert_has(&ran.stderr, "w1 has the data of the service `db`");
+    assert_eq!(data(&site, 1).await[0]["state"], "away");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_service_that_moved_before_it_had_a_home_gets_none() {
     let site = moved_with("true", VOLUME).await;
 
@@ -122,6 +136,47 @@ async fn a_service_that_moved_before_it_had_a_home_gets_none() {
     site.expect("move db --to w1 --no-copy --yes", 0).await;
     assert_runs_on(&site, "w1", "db").await;
     site.expect("status", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_older_volume_with_files_puts_a_first_home_in_doubt() {
+    let fill = "docker volume create data && echo row >/var/lib/docker/volumes/data/_data/table";
+    for (before, after, status) in [
+        (fill, "true", 1),
+        ("docker volume create data", "true", 0),
+        ("true", fill, 0),
+    ] {
+        let site = swarm(TWO).await;
+        site.on("w2", &format!("{before}; sleep 60")).await;
+        create_on(&site, "w1", "db", VOLUME).await;
+        site.on("w2", &format!("sleep 60; {after}")).await;
+
+        site.expect("backup", status).await;
+        site.expect("status", status).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn scaling_up_does_not_hide_that_a_service_has_left_its_home() {
+    let site = homed().await;
+    displace(&site).await;
+    let scale = "docker node update --availability pause w1 && docker service scale db=2";
+    site.on("m1", scale).await;
+
+    assert_eq!(data(&site, 1).await[0]["state"], "away");
+    site.expect("move db --to w2 --no-copy --yes", 0).await;
+    site.expect("status", 0).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hint_does_not_restart_a_service_without_its_data() {
+    let site = swarm(TWO).await;
+    let flags = format!("{VOLUME} --restart-condition none");
+    create_on(&site, "w1", "db", &flags).await;
+
+    let ran = site.expect("roll --yes --reboot --only w1", 0).await;
+
+    assert_has(&ran.stderr, "only once a constraint keeps it on the node");
 }
 
 #[tokio::test(start_paused = true)]

@@ -89,6 +89,30 @@ async fn a_deployment_that_no_blocker_can_stop_fails_the_run() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_was_down_gets_its_blocker_before_it_returns() {
+    let site = swarm(&["m1", "w1", "w2", "w3"]).await;
+    create_on(&site, "w3", "db", VOLUME).await;
+    for (host, work) in [("w1", "sleep 20"), ("w3", "sleep 300")] {
+        site.on(host, &format!("echo '{work}' >/tmp/work")).await;
+    }
+    let stop =
+        "echo 'systemctl stop docker.socket docker; sleep 120; systemctl start docker' >/tmp/work";
+    site.on("w2", stop).await;
+    let look = async {
+        while !is_drained(&site, "w3") {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        site.on("w2", "sleep 240; docker volume inspect data | grep blocker")
+            .await;
+    };
+
+    let line = "roll --yes --only worker --concurrency 2 --sudo -- sh /tmp/work";
+    tokio::join!(site.expect(line, 0), look);
+
+    site.on("w2", "! docker volume inspect data").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_volume_with_the_name_of_a_blocker_is_kept() {
     let site = swarm(TWO).await;
     create_on(&site, "w1", "db", VOLUME).await;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use phase::Failure;
+use phase::{Context, Failure};
 use rig::{Command, Effect};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ use crate::check_id::CheckId;
 use crate::data::inventory::{self, Inventory, LABEL_BLOCKER};
 use crate::data::storage::{Class, Storage};
 use crate::run::failure::explain;
+use crate::run::{ClusterDomain, Hosts};
 use crate::swarm::records::Record;
 use crate::workloads::ids::NodeId;
 use crate::workloads::model::Workload;
@@ -39,6 +40,10 @@ pub(super) struct Blockers {
 
 /// The names of volumes, by the id of a node.
 type Names = BTreeMap<String, BTreeSet<String>>;
+
+/// The blockers that do not exist yet, by the id of their node and that of the node with the data.
+#[derive(Default)]
+struct Owed(tokio::sync::Mutex<BTreeMap<String, Names>>);
 
 impl Record for Blockers {
     const LABEL: &'static str = "com.mirantis.launchpad.blockers";
@@ -78,33 +83,60 @@ pub(super) async fn create(scene: Scene<'_>, services: &[&Workload]) -> Result<(
         }
     }
     scene.save(&record).await?;
-    let command = Command::script(CREATE, Effect::Change)
-        .arg(format!("{LABEL_BLOCKER}={}", scene.node))
-        .arg(format!("{BLOCKER_PATH}{}", scene.name(scene.node)))
-        .title("create blockers");
-    let state = scene.cx.run.cache::<State>();
-    for (node, failure) in run_on_each(&inventory, &command, all).await {
-        // Its own turn may be restarting it.
-        if state.ledger().is_away(&NodeId::new(&node)) {
-            continue;
+    let owed = scene.cx.run.cache::<Owed>();
+    let mut debts = owed.0.lock().await;
+    for (node, names) in &all {
+        let own = debts.entry(node.clone()).or_default();
+        own.insert(scene.node.to_owned(), names.clone());
+    }
+    drop(debts);
+    let failed = run_on_each(&inventory, &creation(&inventory, scene.node), all).await;
+    for (node, debts) in owed.0.lock().await.iter_mut() {
+        if !failed.contains_key(node) {
+            debts.remove(scene.node);
         }
-        let message = format!(
-            "a deployment during this maintenance could start services on {} without their data: \
-             {failure}",
-            scene.name(&node)
-        );
-        let hint = "do not deploy until the run has ended";
-        let check = CheckId::LocalVolume.as_str();
-        scene
-            .cx
-            .warn_of(check, Some(scene.host), message, Some(hint));
+    }
+    let state = scene.cx.run.cache::<State>();
+    for (node, failure) in failed {
+        // Its own turn may be restarting it, and then catches up.
+        if !state.ledger().is_away(&NodeId::new(&node)) {
+            warn_of_missing(scene.cx, scene.name(&node), &failure);
+        }
     }
     Ok(())
+}
+
+/// Creates the blockers that a node has missed during its own turn.
+pub(super) async fn catch_up(cx: &Context<ClusterDomain>, hosts: &Hosts, node: &str) {
+    let owed = cx.run.cache::<Owed>();
+    // Meanwhile, their owner must not remove them.
+    let mut debts = owed.0.lock().await;
+    for (owner, names) in debts.remove(node).unwrap_or_default() {
+        let inventory = Inventory::new(hosts);
+        let own = [(node.to_owned(), names)].into();
+        let failed = run_on_each(&inventory, &creation(&inventory, &owner), own).await;
+        for failure in failed.values() {
+            warn_of_missing(cx, inventory.hostname(node), failure);
+        }
+    }
+}
+
+fn warn_of_missing(cx: &Context<ClusterDomain>, hostname: &str, failure: &Failure) {
+    let message = format!(
+        "a deployment during this maintenance could start services on {hostname} without their \
+         data: {failure}"
+    );
+    let hint = "do not deploy until the run has ended";
+    cx.warn_of(CheckId::LocalVolume.as_str(), None, message, Some(hint));
 }
 
 /// Removes the blockers of the services that are not in `kept`. Returns the host names of the nodes that
 /// may still have some; the record stays for them.
 pub(super) async fn remove(scene: Scene<'_>, kept: &Pinned) -> Result<Vec<String>, Failure> {
+    let owed = scene.cx.run.cache::<Owed>();
+    for debts in owed.0.lock().await.values_mut() {
+        debts.remove(scene.node);
+    }
     let mut record: Blockers = scene.load()?;
     let volumes = record.volumes.clone().into_iter();
     let (staying, going): (Names, Names) = volumes.partition(|(id, _)| kept.0.contains_key(id));
@@ -165,6 +197,14 @@ pub(super) fn names_of(inventory: &Inventory<'_>, service: &Workload) -> Names {
         }
     }
     all
+}
+
+/// `owner` is the id of the node with the data.
+fn creation(inventory: &Inventory<'_>, owner: &str) -> Command {
+    Command::script(CREATE, Effect::Change)
+        .arg(format!("{LABEL_BLOCKER}={owner}"))
+        .arg(format!("{BLOCKER_PATH}{}", inventory.hostname(owner)))
+        .title("create blockers")
 }
 
 fn removal(label: String) -> Command {

@@ -116,6 +116,9 @@ impl Pins {
             return self.go_without(cx, hosts);
         };
         let scene = self.scene(cx, hosts, manager);
+        // An earlier run may have left a deployment that its blockers have paused.
+        let inherited: Pinned = scene.load()?;
+        Watch::of(scene, &inherited).poll().await?;
         let tied = self.wait_for_updates(scene).await?;
         let mut exposed = self.unprotectable(scene).await?;
         let mut pins = Vec::new();
@@ -293,6 +296,7 @@ impl Pins {
             return Ok(());
         };
         let scene = self.scene(cx, hosts, manager);
+        blockers::catch_up(cx, hosts, scene.node).await;
         release(scene, since).await?;
         let state = cx.run.cache::<State>();
         for (before, obstacle) in &self.exposed {
@@ -347,11 +351,10 @@ async fn add_pins(
     let is_ready = |service: &Workload| service.ready.contains_key(node);
     // The drain of an earlier run is no fault of the service.
     let waits = |service: &Workload| {
-        service.spec.iter().any(|spec| spec.pin() == Some(node))
-            && service.slots.values().any(|slot| slot.node.is_empty())
+        service.spec.iter().any(|spec| spec.pin() == Some(node)) && service.finds_no_node()
     };
-    let own = pins.iter();
-    let own = own.map(|(it, _)| (it.id.clone(), is_ready(it) || waits(it)));
+    let works = |it: &Workload| is_ready(it) || it.problem.is_none() || waits(it);
+    let own = pins.iter().map(|(it, _)| (it.id.clone(), works(it)));
     *Progress::of(&cx.run, node).lock().await = Progress::pinning(own.collect());
     if pins.is_empty() {
         return Ok(record);

@@ -7,6 +7,7 @@ use phase::{Context, Failure, HostId, Polled, Polling};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
+use super::blockers;
 use super::hand_over::{self, Handed, Tasks};
 use super::record::{Pinned, Progress, Scene};
 use super::watch::Watch;
@@ -45,6 +46,7 @@ pub(crate) async fn hand_back(
     node: &str,
     stop: Stop,
 ) -> Result<(), Failure> {
+    blockers::catch_up(cx, hosts, node).await;
     end_pauses(cx, hosts).await?;
     let listed = hosts.cluster.nodes.get(node);
     let is_active = listed.is_some_and(|it| chosen_availability(it) == Availability::Active);

@@ -223,26 +223,33 @@ fn crowded<'s>(scene: Scene<'_>, seen: &'s Seen) -> Option<&'s String> {
     (seen.hold.is_one_per_node && !ready.contains_key(scene.node)).then_some(node)
 }
 
-/// Describes the first service that has run without its data. The record keeps its tasks, so that only one
-/// run fails for them.
+/// Describes the first service that has run without its data, and warns of the others. The record keeps
+/// their tasks, so that only one run fails for them.
 async fn find_stray(scene: Scene<'_>, record: &mut Pinned, all: &[Seen]) -> Option<Failure> {
     let progress = Progress::of(&scene.cx.run, scene.node);
     let unstarted = progress.lock().await.unstarted.clone();
     let mut inventory = Inventory::new(scene.hosts);
-    let mut stray = None;
+    let mut strays = Vec::new();
     for seen in all {
+        let mut stray = crowded(scene, seen);
         let known = record.0.get_mut(&seen.service.id)?.elsewhere();
         for (task, node) in &seen.outside {
             if known.insert(task.clone())
                 && !unstarted.contains(task)
                 && !has_blocker(&mut inventory, &seen.service, node).await
             {
-                stray.get_or_insert((seen, node));
+                stray = Some(node);
             }
         }
-        stray = stray.or(crowded(scene, seen).map(|node| (seen, node)));
+        let name = &seen.service.name;
+        strays.extend(stray.map(|other| strayed(&scene.cx.run, name, scene.node, other)));
     }
-    stray.map(|(seen, other)| strayed(&scene.cx.run, &seen.service.name, scene.node, other))
+    let check = CheckId::LocalVolume.as_str();
+    for Failure { message, hint, .. } in strays.iter().skip(1) {
+        let host = Some(scene.host);
+        scene.cx.warn_of(check, host, message, hint.as_deref());
+    }
+    strays.into_iter().next()
 }
 
 /// The swarm shows a task that was stopped before it could fail on a blocker like one that has run.

@@ -75,10 +75,9 @@ impl<'a> Watch<'a> {
             let Some(mut stored) = stored.extract_if(.., is_same).next() else {
                 continue;
             };
-            if blocked.contains(&service.id) {
-                self.take_over_update(&service, &mut stored);
-            }
-            if !self.needs_pin(&progress, &service, &hold, &stored) {
+            let is_stuck =
+                blocked.contains(&service.id) && self.take_over_update(&service, &mut stored);
+            if !self.needs_pin(&progress, &service, &hold, &stored, is_stuck) {
                 continue;
             }
             let delay = stored.parsed.restart_delay();
@@ -102,15 +101,17 @@ impl<'a> Watch<'a> {
         Ok(())
     }
 
-    /// Notes a deployment that has failed on a blocker, and lets the pin continue it.
-    fn take_over_update(&self, service: &Workload, stored: &mut StoredService) {
+    /// Returns whether a deployment has failed on a blocker. If so, notes it, and lets the pin continue it.
+    fn take_over_update(&self, service: &Workload, stored: &mut StoredService) -> bool {
         let spec = &stored.parsed;
         let is_exhausted = service.desired > service.slots.values().filter(has_task).count();
         let has_stopped = stored.was_deployed() && (spec.is_paused() || is_exhausted);
-        if has_stopped || spec.was_rolled_back() {
+        let has_failed = has_stopped || spec.was_rolled_back();
+        if has_failed {
             lock(&self.cx.run.cache::<Disturbed>().0).insert(service.name.clone());
             stored.ignore_update();
         }
+        has_failed
     }
 
     fn needs_pin(
@@ -119,6 +120,7 @@ impl<'a> Watch<'a> {
         service: &Workload,
         hold: &Hold,
         stored: &StoredService,
+        is_stuck: bool,
     ) -> bool {
         // If the new specification excludes the node, a pin would leave the service no node at all.
         let is_permitted = |id: &String| {
@@ -131,6 +133,8 @@ impl<'a> Watch<'a> {
         let is_outside = |node: &String| !hold.nodes.contains(node);
         // A slot that the swarm has given up on a blocker has no task, but the node of its last one.
         let is_astray = service.slots.values().any(|slot| is_outside(&slot.node));
+        // Only a write continues a paused update, which may have left its old task running.
+        let is_astray = is_astray || is_stuck && stored.parsed.is_paused();
         if progress.own.contains_key(&service.id) {
             return is_astray || progress.returned.is_none();
         }

@@ -239,7 +239,7 @@ impl Shortfall {
                     revert(&changed(), host),
                     restart(now)
                 )),
-                None => Remedy::Command(format!("`docker service update --force {name}`")),
+                None => Remedy::Command(force_update(now, "")),
             };
             let limits = spec.and_then(ServiceSpec::restart_limits);
             let limits = limits.as_deref().unwrap_or("its restart policy");
@@ -297,6 +297,18 @@ fn inspect(workload: &Workload) -> String {
     )
 }
 
+/// Names the command that replaces the tasks of a service. The new ones can start on any node.
+fn force_update(service: &Workload, place: &str) -> String {
+    let mut specs = service.spec.iter();
+    let caution = if specs.any(|spec| spec.storage.is_local && spec.pin().is_none()) {
+        ", but only once a constraint keeps it on the node with its data"
+    } else {
+        ""
+    };
+    let name = rig::shell::show([service.stable_name()]);
+    format!("`docker service update --force {name}`{place}{caution}")
+}
+
 /// Names the command that replaces all replicas, and spreads them over the nodes.
 pub(super) fn restart(workload: &Workload) -> String {
     let name = workload.stable_name();
@@ -310,12 +322,7 @@ pub(super) fn restart(workload: &Workload) -> String {
             ..
         }) => "statefulset",
         Kind::Pods(_) => return "`kubectl rollout restart`".to_owned(),
-        _ => {
-            return format!(
-                "`docker service update --force {}` on a manager",
-                rig::shell::show([name])
-            );
-        }
+        _ => return force_update(workload, " on a manager"),
     };
     let (namespace, name) = name.split_once('/').unwrap_or_default();
     format!(
