@@ -39,7 +39,7 @@ fn reports_all_problems_at_once() {
             "22: `--x='` is not a flag: a quote is not closed | spec.mke.installFlags[1] | -",
             "23: cannot read `/home/me/l`: there is no such file | spec.mke.licenseFilePath | \
              correct the path, or its permissions",
-            "24: unknown key `x` | spec.x | `spec` has the keys `hosts`, `hostDefaults`, `mcr`, `mke`, `msr`, `cluster`, `update` and `backup`",
+            "24: unknown key `x` | spec.x | -",
         ]
     );
 }
